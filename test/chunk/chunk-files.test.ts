@@ -11,6 +11,7 @@ import { bufferPool } from '../../agent/chunk/pacing/buffer-pool.ts';
 import { hasCode } from '../../proto/error.ts';
 import type { ChunkId } from '../../proto/ids.ts';
 import { MiB } from '../../proto/units.ts';
+import { steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
 import {
   beforeContainers,
   type FilesOptions,
@@ -19,6 +20,8 @@ import {
   someChunk as some,
 } from './open-files.ts';
 import { bytesAt, damageAt, namesIn } from './stored.ts';
+
+useVirtualTime(test);
 
 const all = async (source: AsyncIterable<ChunkId>): Promise<ChunkId[]> => Array.fromAsync(source);
 /** Runs a test on containers, and on the single files of a cluster that is not upgraded yet. */
@@ -217,7 +220,7 @@ test('chunk files: a chunk is not here while its bytes may not be on disk yet', 
   const asking = files.has(id).then((has) => {
     answer = has;
   });
-  await new Promise((resolve) => setTimeout(resolve, 50));
+  await steadyTimers.sleep(50);
   t.is(answer, undefined, 'an owner that said yes here could make another host drop the last copy');
   synced.resolve();
   await Promise.all([putting, asking]);

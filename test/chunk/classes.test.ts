@@ -9,8 +9,11 @@ import { classify, directoryClasses } from '../../agent/chunk/class/directories.
 import { classFindings, hostDirectories } from '../../agent/compose/disk-classes.ts';
 import { GiB, KiB, MiB } from '../../proto/units.ts';
 import { collect, pieces } from '../conform/content.ts';
+import { useVirtualTime } from '../fake/steady-time.ts';
 import { until } from '../until.ts';
 import { startCluster } from './cluster.ts';
+
+useVirtualTime(test);
 
 const temporary = (t) => {
   const root = realpathSync(mkdtempSync(join(tmpdir(), 'shoal-class-')));

@@ -11,10 +11,12 @@ import { systemRuntime } from '../../agent/runtime/system/runtime.ts';
 import { ShoalError } from '../../proto/error.ts';
 import { MiB } from '../../proto/units.ts';
 import { collect, pieces } from '../conform/content.ts';
-import { steadyTimers } from '../fake/steady-time.ts';
+import { steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
 import { until } from '../until.ts';
 import { startCluster } from './cluster.ts';
 import { openFiles, someChunk } from './open-files.ts';
+
+useVirtualTime(test);
 
 const { sleep } = steadyTimers;
 
@@ -73,6 +75,9 @@ test('collection: uploads that race deletes of the same content never lose a byt
   await using cluster = await startCluster(3, { settings: { ...eager, collectGraceMs: 60 } });
   const bytes = randomBytes(100_000);
   const id = chunkIdOf(bytes);
+  // Each step of an upload takes time, so that the collector runs between them.
+  cluster.bulkHook = () => sleep(Math.random() * 20);
+  cluster.tables.beforePut = () => sleep(Math.random() * 100);
   let deletions = 0;
   for (let round = 0; round < 60; round++) {
     const writer = cluster.host(round % 3).chunks.content;

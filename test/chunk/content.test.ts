@@ -1,7 +1,10 @@
 import test from 'ava';
 import { contentSuite } from '../conform/content.ts';
 import { fakeContent } from '../fake/content.ts';
+import { useVirtualTime } from '../fake/steady-time.ts';
 import { startCluster } from './cluster.ts';
+
+useVirtualTime(test);
 
 contentSuite(test, 'fake', async () => {
   const content = fakeContent();

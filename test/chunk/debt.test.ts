@@ -1,4 +1,3 @@
-import { randomBytes } from 'node:crypto';
 import test from 'ava';
 import { debts as openDebts } from '../../agent/chunk/gc/debt.ts';
 import type { Judge } from '../../agent/chunk/port.ts';
@@ -6,9 +5,12 @@ import { systemRuntime } from '../../agent/runtime/system/runtime.ts';
 import { memoryKeyValue } from '../../agent/store/memory-key-value.ts';
 import type { ChunkId } from '../../proto/ids.ts';
 import { MiB, minuteMs } from '../../proto/units.ts';
-import { pieces } from '../conform/content.ts';
+import { pieces, sparseBytes } from '../conform/content.ts';
+import { steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
 import { until } from '../until.ts';
 import { startCluster } from './cluster.ts';
+
+useVirtualTime(test);
 
 const id = 'ab'.repeat(32) as ChunkId;
 const claim = { of: 'thing', id: 'c', name: 'n' };
@@ -74,11 +76,13 @@ test("debts: an upload under way is no earlier life's because the clock was set 
 test('debts: an agent that dies between an upload and its row gives the chunks back in its next life', async (t) => {
   await using cluster = await startCluster(3, { settings: { claimAgeMs: 0 } });
   const write = (user: string) =>
-    cluster.host(0).chunks.content.write(pieces(randomBytes(5 * MiB)), {
+    cluster.host(0).chunks.content.write(pieces(sparseBytes(5 * MiB)), {
       ...{ user, claim, bytesMax: 9 * MiB, digests: [] },
     });
   for (const user of ['lost', 'named', 'kept']) await write(user);
   await cluster.host(0).chunks.content.keep('kept');
+  // The next life must begin later than the debts were made.
+  await steadyTimers.sleep(1);
   await cluster.host(0).restart();
   const asked: string[] = [];
   cluster.host(0).chunks.content.judgeBy('thing', async (_claim, user, endedMs) => {

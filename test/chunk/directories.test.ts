@@ -8,11 +8,14 @@ import { chunkIdOf } from '../../agent/chunk/chunk-name.ts';
 import { retireTogether } from '../../agent/chunk/disk/directories.ts';
 import { MiB } from '../../proto/units.ts';
 import { collect, pieces } from '../conform/content.ts';
+import { useVirtualTime } from '../fake/steady-time.ts';
 import { canMount, diskOf, type SmallDisk } from '../small-disk.ts';
 import { until } from '../until.ts';
 import { startCluster } from './cluster.ts';
 import { beforeContainers, chunkFolder, openFiles, someChunk, tidyAll } from './open-files.ts';
 import { namesIn } from './stored.ts';
+
+useVirtualTime(test);
 
 const mountTest = canMount ? test.serial : test.serial.skip;
 

@@ -2,7 +2,9 @@ import test from 'ava';
 import { getChunk } from '../../agent/chunk/replica/get-chunk.ts';
 import { type ErrorCode, hasCode, ShoalError } from '../../proto/error.ts';
 import type { ChunkId, HostId } from '../../proto/ids.ts';
-import { steadyClock, steadyTimers } from '../fake/steady-time.ts';
+import { steadyClock, steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
+
+useVirtualTime(test);
 
 const [self, owner, former] = ['self', 'owner', 'former'] as unknown as [HostId, HostId, HostId];
 

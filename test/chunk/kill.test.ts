@@ -27,7 +27,7 @@ test('chunk files: kill -9 at any point loses no acknowledged chunk and leaves n
   const directory = join(disk.path, 'store');
   const acknowledged = new Set<string>();
   for (const { what, level, line, count, losesIndex } of lives) {
-    const child = spawn(process.execPath, [mortal, disk.path, String(level)], {
+    const child = spawn(process.execPath, [...process.execArgv, mortal, disk.path, String(level)], {
       stdio: ['ignore', 'pipe', 'inherit'],
     });
     t.teardown(() => child.kill('SIGKILL'));
@@ -55,8 +55,8 @@ test('chunk files: kill -9 at any point loses no acknowledged chunk and leaves n
 /** The system calls of a process that stores one chunk. */
 const callsAt = async (level: number): Promise<string> => {
   await using disk = await chunkFolder();
-  const trace = ['-f', '-y', '-e', 'trace=/^mkdir,openat,fsync,fdatasync,write,/^pwrite'];
-  const command = [process.execPath, mortal, disk.path, String(level), '1'];
+  const trace = ['-f', '--seccomp-bpf', '-y', '-e', 'trace=/^mkdir,openat,fsync,fdatasync,write,/^pwrite'];
+  const command = [process.execPath, ...process.execArgv, mortal, disk.path, String(level), '1'];
   return spawnSync('strace', [...trace, ...command], { encoding: 'utf8', maxBuffer: 2 ** 26 }).stderr;
 };
 

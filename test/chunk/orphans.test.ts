@@ -4,8 +4,11 @@ import type { Judge } from '../../agent/chunk/port.ts';
 import { ShoalError } from '../../proto/error.ts';
 import { KiB, MiB } from '../../proto/units.ts';
 import { pieces } from '../conform/content.ts';
+import { useVirtualTime } from '../fake/steady-time.ts';
 import { until } from '../until.ts';
 import { startCluster, type TestCluster } from './cluster.ts';
+
+useVirtualTime(test);
 
 const settings = { claimAgeMs: 100, orphansEveryMs: 50, orphansPerSecond: 1e4 };
 const options = { bytesMax: 9 * MiB, inlineBytesMax: 0, digests: [] } as const;

@@ -8,10 +8,13 @@ import { drawPackId } from '../../agent/disk/pack/draw-id.ts';
 import { emptyHistory } from '../../agent/ring/layout-history.ts';
 import { ownerIndex } from '../../agent/ring/owner-index.ts';
 import { partitionOf } from '../../agent/ring/partition.ts';
+import { steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
 import { hostId } from '../membership/fake-network.ts';
 import { firstLayout, layoutAfter, memberOf } from '../ring/make.ts';
 import { until } from '../until.ts';
 import { startCluster } from './cluster.ts';
+
+useVirtualTime(test);
 
 const claim = { of: 'test', id: 'c', name: 'n' };
 const never = new AbortController().signal;
@@ -91,7 +94,7 @@ test('packs: a put waits for the last owner, but only once for one that hangs', 
   cluster.bulkHook = async (to) => {
     if (to !== last.id) return;
     await until('a quorum has it', async () => (await second.files()).length > 0);
-    await new Promise((resolve) => setTimeout(resolve, 100));
+    await steadyTimers.sleep(100);
   };
   const { id } = await putOn(first);
   t.deepEqual(await last.files(), [id]);
@@ -99,7 +102,7 @@ test('packs: a put waits for the last owner, but only once for one that hangs', 
   const gate = Promise.withResolvers();
   cluster.bulkHook = (to) => to === last.id && gate.promise;
   await putOn(first);
-  cluster.bulkHook = (to) => to === last.id && new Promise((resolve) => setTimeout(resolve, 1500));
+  cluster.bulkHook = (to) => to === last.id && steadyTimers.sleep(1500);
   const { id: later } = await putOn(first);
   t.false((await last.files()).includes(later));
   gate.resolve();

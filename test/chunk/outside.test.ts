@@ -5,8 +5,11 @@ import { stripeIdOf } from '../../agent/chunk/stripe/name.ts';
 import { ShoalError } from '../../proto/error.ts';
 import { KiB } from '../../proto/units.ts';
 import { collect } from '../conform/content.ts';
+import { useVirtualTime } from '../fake/steady-time.ts';
 import { until } from '../until.ts';
 import { startCluster } from './cluster.ts';
+
+useVirtualTime(test);
 
 /** A cluster that refers to one chunk, which only the source has. */
 const withOutsideChunk = async (hosts, code?) => {

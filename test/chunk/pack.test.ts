@@ -4,7 +4,10 @@ import { pack, unpack } from '../../agent/chunk/content/pack.ts';
 import type { ChunkId } from '../../proto/ids.ts';
 import { KiB, MiB } from '../../proto/units.ts';
 import { pieces } from '../conform/content.ts';
+import { useVirtualTime } from '../fake/steady-time.ts';
 import { startCluster } from './cluster.ts';
+
+useVirtualTime(test);
 
 const id = 'a'.repeat(64) as ChunkId;
 const text = (bytes: number): Buffer => Buffer.alloc(bytes, 'the same line again and again\n');
@@ -15,7 +18,7 @@ test('pack: what shrinks by a tenth or more is packed, short or long, the same e
     const packed = pack(bytes);
     t.true(packed !== undefined && packed.length < length / 10);
     t.deepEqual(pack(bytes), packed);
-    if (packed) t.deepEqual(unpack({ id, length, zstdBytes: packed.length }, packed), bytes);
+    if (packed) t.true(bytes.equals(unpack({ id, length, zstdBytes: packed.length }, packed)));
   }
 });
 

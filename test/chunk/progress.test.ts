@@ -1,6 +1,9 @@
 import { randomBytes } from 'node:crypto';
 import test from 'ava';
+import { useVirtualTime } from '../fake/steady-time.ts';
 import { startCluster } from './cluster.ts';
+
+useVirtualTime(test);
 
 const chunks = 60;
 const bytes = 40_000;

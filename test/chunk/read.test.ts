@@ -6,9 +6,12 @@ import type { Content } from '../../agent/chunk/port.ts';
 import { hasCode } from '../../proto/error.ts';
 import type { ChunkId } from '../../proto/ids.ts';
 import { hourMs, MiB } from '../../proto/units.ts';
-import { collect, pieces } from '../conform/content.ts';
+import { collect, pieces, sparseBytes } from '../conform/content.ts';
+import { useVirtualTime } from '../fake/steady-time.ts';
 import { until } from '../until.ts';
 import { startCluster, type TestCluster, type TestHost } from './cluster.ts';
+
+useVirtualTime(test);
 
 const stored = async (cluster: TestCluster, size: number) => {
   const bytes = randomBytes(size);
@@ -173,7 +176,7 @@ test('read: a host that becomes an owner while the others are asked is asked as 
 
 test('read: an owner that hangs is overtaken by the next one', async (t) => {
   await using cluster = await startCluster(4, { owners: 3 });
-  const bytes = randomBytes(9 * MiB);
+  const bytes = sparseBytes(9 * MiB);
   const { content } = await cluster
     .host(3)
     .chunks.content.write(pieces(bytes), { user: 'u', bytesMax: 10 * MiB, digests: [] });
@@ -197,7 +200,7 @@ test('read: an owner that hangs is overtaken by the next one', async (t) => {
 
 test('read: a range fetches only the chunks that it touches', async (t) => {
   await using cluster = await startCluster(4, { owners: 3 });
-  const bytes = randomBytes(17 * MiB);
+  const bytes = sparseBytes(17 * MiB);
   const { content } = await cluster
     .host(3)
     .chunks.content.write(pieces(bytes), { user: 'u', bytesMax: 20 * MiB, digests: [] });
@@ -216,7 +219,7 @@ test('read: a range fetches only the chunks that it touches', async (t) => {
 
 test('read: a reader that stops early stops what was fetched ahead', async (t) => {
   await using cluster = await startCluster(4, { owners: 3 });
-  const bytes = randomBytes(17 * MiB);
+  const bytes = sparseBytes(17 * MiB);
   const { content } = await cluster
     .host(3)
     .chunks.content.write(pieces(bytes), { user: 'u', bytesMax: 20 * MiB, digests: [] });

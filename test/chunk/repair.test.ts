@@ -3,10 +3,13 @@ import test from 'ava';
 import type { ChunkId, HostId } from '../../proto/ids.ts';
 import { MiB } from '../../proto/units.ts';
 import { collect, pieces } from '../conform/content.ts';
-import { steadyClock } from '../fake/steady-time.ts';
+import { steadyClock, useVirtualTime } from '../fake/steady-time.ts';
 import { until } from '../until.ts';
 import { startCluster, type TestCluster, type TestHost } from './cluster.ts';
 
+useVirtualTime(test);
+
+const oneChunk = 100_000;
 const upload = async (cluster: TestCluster, size: number, user = 'u') => {
   const bytes = randomBytes(size);
   const { content } = await cluster
@@ -20,21 +23,22 @@ const ids = (cluster: TestCluster): HostId[] => cluster.hosts.map(({ id }) => id
 
 test('repair: a host that lost its files without knowing finds all of them after a restart', async (t) => {
   await using cluster = await startCluster(3);
-  await upload(cluster, 20 * MiB);
+  await upload(cluster, 4 * MiB);
+  for (const user of 'abcd') await upload(cluster, oneChunk, user);
   await until('it has all', async () => (await count(cluster, 1)) === 5);
   await cluster.host(1).restartEmpty();
   await until('it has all again', async () => (await count(cluster, 1)) === 5);
   t.deepEqual(await cluster.host(1).files(), await cluster.host(0).files());
   await until('nothing is queued', () => cluster.host(1).chunks.status().queued === 0);
-  t.true(cluster.host(1).chunks.status().repairedBytes >= 20 * MiB);
+  t.true(cluster.host(1).chunks.status().repairedBytes >= 4 * MiB + 4 * oneChunk);
 });
 
 test('repair: what nobody uses is not spread by a comparison', async (t) => {
   await using cluster = await startCluster(3, { settings: { collectEveryMs: 3_600_000 } });
-  const { content } = await upload(cluster, MiB);
+  const { content } = await upload(cluster, oneChunk);
   await until('it has it', async () => (await count(cluster, 1)) === 1);
   await cluster.host(0).chunks.content.release(content, 'u');
-  await upload(cluster, MiB, 'other');
+  await upload(cluster, oneChunk, 'other');
   await until('it has both', async () => (await count(cluster, 1)) === 2);
   await cluster.host(1).restartEmpty();
   await until('the used one is back', async () => (await count(cluster, 1)) === 1);
@@ -44,7 +48,7 @@ test('repair: what nobody uses is not spread by a comparison', async (t) => {
 
 test('repair: a chunk that cannot be fetched stays queued until a holder comes back', async (t) => {
   await using cluster = await startCluster(4, { owners: 3 });
-  const { bytes, content } = await upload(cluster, MiB);
+  const { bytes, content } = await upload(cluster, oneChunk);
   for (const index of [1, 2]) await until('it has it', async () => (await count(cluster, index)) === 1);
   // Cut off first: the owners would mend each other faster than the test deletes.
   for (const index of [0, 1, 2]) cluster.setDown(index, true);
@@ -90,7 +94,7 @@ test('repair: small chunks cost the throttle their bytes, not those of a whole o
 
 test('repair: the scrub finds damage that nobody read, and it is mended', async (t) => {
   await using cluster = await startCluster(3);
-  const { bytes } = await upload(cluster, MiB);
+  const { bytes } = await upload(cluster, oneChunk);
   await until('it has it', async () => (await count(cluster, 2)) === 1);
   const [id] = await cluster.host(2).files();
   cluster.host(2).damage(id);
@@ -101,7 +105,8 @@ test('repair: the scrub finds damage that nobody read, and it is mended', async 
 
 test('layout: a new owner holds everything before the version counts as settled', async (t) => {
   await using cluster = await startCluster(4, { owners: 3 });
-  const { bytes, content } = await upload(cluster, 21 * MiB);
+  const { bytes, content } = await upload(cluster, 4 * MiB + oneChunk);
+  for (const user of 'abcd') await upload(cluster, oneChunk, user);
   const [a, b, c, d] = ids(cluster) as [HostId, HostId, HostId, HostId];
   cluster.setLayout([
     { version: 1, hosts: [a, b, c] },
@@ -120,7 +125,7 @@ test('layout: a sync waits until it heard so many owners that nothing acknowledg
   await using cluster = await startCluster(4, { owners: 3 });
   const [a, b, c, d] = ids(cluster) as [HostId, HostId, HostId, HostId];
   cluster.setDown(2, true);
-  await upload(cluster, MiB);
+  await upload(cluster, oneChunk);
   // Only a and b have it, and they are away now.
   cluster.setDown(0, true);
   cluster.setDown(1, true);
@@ -147,7 +152,7 @@ test('layout: a sync waits until it heard so many owners that nothing acknowledg
 test('layout: a stray is kept while the copy of its owner is rotten, and mends it', async (t) => {
   await using cluster = await startCluster(2);
   const [a, b] = cluster.hosts as [TestHost, TestHost];
-  await upload(cluster, MiB);
+  await upload(cluster, oneChunk);
   await until('both have it', async () => (await count(cluster, 0)) + (await count(cluster, 1)) === 2);
   const [id] = (await b.files()) as [ChunkId];
   const good = b.bytesOf(id);
@@ -161,7 +166,7 @@ test('layout: a stray is kept while the copy of its owner is rotten, and mends i
 
 test('layout: a stray that its owner lacks is kept until the owner has fetched it', async (t) => {
   await using cluster = await startCluster(4, { owners: 3 });
-  const { bytes, content } = await upload(cluster, MiB);
+  const { bytes, content } = await upload(cluster, oneChunk);
   for (const index of [0, 1, 2]) await until('all have it', async () => (await count(cluster, index)) === 1);
   // The version changes without a sync, as when an operator forces it: d has nothing.
   cluster.setLayout([{ version: 2, hosts: [cluster.host(3).id] }]);

@@ -16,10 +16,17 @@ import { memoryKeyValue } from '../../agent/store/memory-key-value.ts';
 import { codec } from '../../proto/codec.ts';
 import { ShoalError } from '../../proto/error.ts';
 import { dayMs, hourMs, minuteMs } from '../../proto/units.ts';
+import { steadyClock, steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
 import { until } from '../until.ts';
 import { storedChunks } from './stored.ts';
 
-const runtime = systemRuntime({ level: 'error', destination: { write: () => {} } });
+useVirtualTime(test);
+
+const runtime = {
+  ...systemRuntime({ level: 'error', destination: { write: () => {} } }),
+  clock: steadyClock,
+  timers: steadyTimers,
+};
 /** Long enough to be read by itself. */
 const chunkBytes = alignedBytesMin;
 

@@ -1,12 +1,16 @@
 import { randomBytes } from 'node:crypto';
 import test from 'ava';
+import { stragglersPerHostMax, uploadBuffersMax, uploadChunksInFlightMax } from '../../agent/chunk/limits.ts';
 import type { ContentStore } from '../../agent/chunk/port.ts';
 import { hasCode, ShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
 import { MiB } from '../../proto/units.ts';
-import { collect, pieces } from '../conform/content.ts';
+import { collect, pieces, sparseBytes } from '../conform/content.ts';
+import { steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
 import { until } from '../until.ts';
 import { startCluster } from './cluster.ts';
+
+useVirtualTime(test);
 
 const upload = (content: ContentStore, bytes: Uint8Array, user = 'u', signal?: AbortSignal) =>
   content.write(pieces(bytes), {
@@ -28,7 +32,7 @@ test('upload: 64 MiB come back byte for byte through another host', async (t) =>
 test('upload: an owner that is down is not waited for, and gets what it missed when it is back', async (t) => {
   await using cluster = await startCluster(3);
   cluster.setDown(2, true);
-  const bytes = randomBytes(9 * MiB);
+  const bytes = sparseBytes(9 * MiB);
   const { content } = await upload(cluster.host(0).chunks.content, bytes);
   t.deepEqual(await cluster.host(2).files(), []);
   await until('the notices are counted', () => cluster.host(0).chunks.status().queued === 3);
@@ -41,7 +45,7 @@ test('upload: an owner that is down is not waited for, and gets what it missed w
 test('upload: notices outlive the uploader', async (t) => {
   await using cluster = await startCluster(3);
   cluster.setDown(2, true);
-  await upload(cluster.host(0).chunks.content, randomBytes(5 * MiB));
+  await upload(cluster.host(0).chunks.content, sparseBytes(5 * MiB));
   await until('the notices are counted', () => cluster.host(0).chunks.status().queued === 2);
   await cluster.host(0).restart();
   t.is(cluster.host(0).chunks.status().queued, 2);
@@ -64,18 +68,19 @@ test('upload: an owner that hangs holds up neither the upload nor the memory', a
             reject(signal.reason);
           });
         });
-  await upload(cluster.host(0).chunks.content, randomBytes(100 * MiB));
-  // 16 stragglers, and 3 of the upload that were still within their quorum or their patience.
-  t.true(hangingMost <= 19, `${hangingMost} chunks hung at once`);
-  t.true(hanging <= 16);
-  await until('it has fetched what it missed', async () => (await cluster.host(2).files()).length === 25);
+  const count = uploadBuffersMax + 1;
+  await upload(cluster.host(0).chunks.content, sparseBytes(count * 4 * MiB));
+  // The stragglers, and those of the upload that were still within their quorum or their patience.
+  t.true(hangingMost <= stragglersPerHostMax + uploadChunksInFlightMax, `${hangingMost} chunks hung at once`);
+  t.true(hanging <= stragglersPerHostMax);
+  await until('it has fetched what it missed', async () => (await cluster.host(2).files()).length === count);
 });
 
 test('upload: two of three owners down is a missed quorum, and nothing is referenced', async (t) => {
   await using cluster = await startCluster(3);
   cluster.setDown(1, true);
   cluster.setDown(2, true);
-  const error = await t.throwsAsync(upload(cluster.host(0).chunks.content, randomBytes(5 * MiB)));
+  const error = await t.throwsAsync(upload(cluster.host(0).chunks.content, sparseBytes(5 * MiB)));
   t.true(hasCode(error, 'QUORUM_MISSED'), String(error));
   t.deepEqual(await cluster.tables.usedBy('u'), []);
 });
@@ -88,7 +93,7 @@ test('upload: owners of a reference that are silent for a while cost it nothing'
     missed.add(table + partitionKey);
     throw new ShoalError('QUORUM_MISSED', 'Cannot write: nobody answers');
   };
-  const bytes = randomBytes(5 * MiB);
+  const bytes = sparseBytes(5 * MiB);
   const { content } = await upload(cluster.host(0).chunks.content, bytes);
   t.is(missed.size, 4, 'at home and in the spare table');
   t.is((await cluster.tables.usedBy('u')).length, 2);
@@ -97,14 +102,14 @@ test('upload: owners of a reference that are silent for a while cost it nothing'
 
 test('upload: full disks refuse with DISK_FULL; one full disk of three is only told', async (t) => {
   await using full = await startCluster(3, { settings: { reserveBytes: Number.MAX_SAFE_INTEGER } });
-  const error = await t.throwsAsync(upload(full.host(0).chunks.content, randomBytes(5 * MiB)));
+  const error = await t.throwsAsync(upload(full.host(0).chunks.content, sparseBytes(5 * MiB)));
   t.true(hasCode(error, 'DISK_FULL'), String(error));
   t.deepEqual(await full.tables.usedBy('u'), []);
 
   await using one = await startCluster(3, {
     settings: (index) => ({ reserveBytes: index === 0 ? Number.MAX_SAFE_INTEGER : 0 }),
   });
-  const bytes = randomBytes(5 * MiB);
+  const bytes = sparseBytes(5 * MiB);
   const { content } = await upload(one.host(0).chunks.content, bytes);
   t.true(bytes.equals(await collect(one.host(0).chunks.content.read(content))));
 });
@@ -113,7 +118,7 @@ test('upload: a caller that goes away while its source hangs ends it at once and
   await using cluster = await startCluster(3);
   const leave = new AbortController();
   async function* hangs(): AsyncGenerator<Uint8Array, void> {
-    yield* pieces(randomBytes(9 * MiB));
+    yield* pieces(sparseBytes(9 * MiB));
     leave.abort();
     await new Promise(() => {});
   }
@@ -132,7 +137,7 @@ test('upload: a missed quorum is reported while the source hangs', async (t) => 
   cluster.setDown(1, true);
   cluster.setDown(2, true);
   async function* hangs(): AsyncGenerator<Uint8Array, void> {
-    yield* pieces(randomBytes(5 * MiB));
+    yield* pieces(sparseBytes(5 * MiB));
     await new Promise(() => {});
   }
   const write = cluster.host(0).chunks.content.write(hangs(), { user: 'u', bytesMax: 9 * MiB, digests: [] });
@@ -143,7 +148,7 @@ test('upload: an agent that dies half-way gives the references back when it star
   await using cluster = await startCluster(3);
   async function* hangs(): AsyncGenerator<Uint8Array, void> {
     // Whole chunks: what is begun would be cut in the end, and this upload is not as dead as it looks.
-    yield* pieces(randomBytes(8 * MiB));
+    yield* pieces(sparseBytes(8 * MiB));
     await new Promise(() => {});
   }
   // The write never ends: to the store and the disks that is what kill -9 looks like.
@@ -156,9 +161,9 @@ test('upload: an agent that dies half-way gives the references back when it star
 
 test('upload: a finished one keeps its references over a restart', async (t) => {
   await using cluster = await startCluster(3);
-  await upload(cluster.host(0).chunks.content, randomBytes(5 * MiB), 'kept');
+  await upload(cluster.host(0).chunks.content, sparseBytes(5 * MiB), 'kept');
   async function* hangs(): AsyncGenerator<Uint8Array, void> {
-    yield* pieces(randomBytes(4 * MiB));
+    yield* pieces(sparseBytes(4 * MiB));
     await new Promise(() => {});
   }
   void cluster.host(0).chunks.content.write(hangs(), { user: 'dead', bytesMax: 9 * MiB, digests: [] });
@@ -170,18 +175,18 @@ test('upload: a finished one keeps its references over a restart', async (t) => 
 
 test('upload: equal chunks of one upload travel once', async (t) => {
   await using cluster = await startCluster(3);
-  const { content } = await upload(cluster.host(0).chunks.content, new Uint8Array(40 * MiB));
-  t.is(content.kind === 'chunks' && content.chunks.length, 10);
+  const { content } = await upload(cluster.host(0).chunks.content, new Uint8Array(20 * MiB));
+  t.is(content.kind === 'chunks' && content.chunks.length, 5);
   t.is(cluster.bulkCount, 2);
   t.is(
-    Buffer.compare(await collect(cluster.host(1).chunks.content.read(content)), Buffer.alloc(40 * MiB)),
+    Buffer.compare(await collect(cluster.host(1).chunks.content.read(content)), Buffer.alloc(20 * MiB)),
     0,
   );
 });
 
 test('upload: what its owners have already is offered, and sent to those alone whose copies are no good', async (t) => {
   await using cluster = await startCluster(4, { owners: 3 });
-  const bytes = randomBytes(9 * MiB);
+  const bytes = sparseBytes(9 * MiB);
   const owners = cluster.hosts.slice(0, 3);
   await upload(cluster.host(0).chunks.content, bytes, 'first');
   for (const host of owners)
@@ -206,7 +211,7 @@ test('upload: what its owners have already is offered, and sent to those alone w
 
 test('upload: a chunk that an owner offered and collected before the reference stood is sent to it', async (t) => {
   await using cluster = await startCluster(3);
-  const bytes = randomBytes(3 * MiB);
+  const bytes = sparseBytes(3 * MiB);
   await upload(cluster.host(0).chunks.content, bytes, 'first');
   for (const host of cluster.hosts)
     await until('every owner has it', async () => (await host.files()).length === 1);
@@ -225,12 +230,12 @@ test('upload: a chunk that an owner offered and collected before the reference s
 
 test('upload: an owner sends new chunks without asking, another host asks and then sends them', async (t) => {
   await using cluster = await startCluster(4, { owners: 3 });
-  await upload(cluster.host(0).chunks.content, randomBytes(5 * MiB));
+  await upload(cluster.host(0).chunks.content, sparseBytes(5 * MiB));
   t.deepEqual(
     cluster.rpcLog.filter((line) => line.includes('have')),
     [],
   );
-  const bytes = randomBytes(5 * MiB);
+  const bytes = sparseBytes(5 * MiB);
   const { content } = await upload(cluster.host(3).chunks.content, bytes);
   t.true(cluster.rpcLog.some((line) => line.includes('have')));
   t.true(bytes.equals(await collect(cluster.host(1).chunks.content.read(content))));
@@ -306,7 +311,7 @@ test('upload: many at once keep few chunks on their way, and all of them end', a
   cluster.bulkHook = async () => {
     inFlight += 1;
     most = Math.max(most, inFlight);
-    await new Promise((resolve) => setTimeout(resolve, 2));
+    await steadyTimers.sleep(2);
     inFlight -= 1;
   };
   const { content } = cluster.host(0).chunks;
@@ -319,7 +324,7 @@ test('upload: many at once keep few chunks on their way, and all of them end', a
   );
   const failing = content.write(
     (async function* () {
-      yield randomBytes(9 * MiB);
+      yield sparseBytes(9 * MiB);
       throw new Error('gone');
     })(),
     { user: 'failing', bytesMax: 20 * MiB, digests: [] },
@@ -328,5 +333,5 @@ test('upload: many at once keep few chunks on their way, and all of them end', a
   t.is((await Promise.all(all)).length, 100);
   // 24 chunks to two other owners each, and stragglers.
   t.true(most <= 24 * 2 + 2 * 16, `${most}`);
-  await upload(content, randomBytes(5 * MiB), 'after');
+  await upload(content, sparseBytes(5 * MiB), 'after');
 });

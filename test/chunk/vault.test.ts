@@ -4,7 +4,10 @@ import { openVault } from '../../agent/chunk/content/vault.ts';
 import type { Content } from '../../agent/chunk/port.ts';
 import { MiB } from '../../proto/units.ts';
 import { pieces } from '../conform/content.ts';
+import { useVirtualTime } from '../fake/steady-time.ts';
 import { startCluster } from './cluster.ts';
+
+useVirtualTime(test);
 
 test('vault: equal bytes are equal in one vault, and strangers in another', (t) => {
   const [mine, other] = [openVault(Buffer.alloc(32, 1)), openVault(Buffer.alloc(32, 2))];

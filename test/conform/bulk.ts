@@ -10,7 +10,7 @@ export interface BulkMember {
   readonly self: HostId;
   readonly bulk: Bulk;
 }
-/** Two that reach each other; anew for each test. */
+/** Two that reach each other. Tests may share them. */
 export type BulkPair = (t: ExecutionContext) => Promise<{ readonly a: BulkMember; readonly b: BulkMember }>;
 
 export const collect = async (body: AsyncIterable<Uint8Array>): Promise<Buffer> => {
@@ -170,7 +170,7 @@ export const conformBulk = (test: TestFn, name: string, open: BulkPair): void =>
   test(`${name}: an upload whose source fails gives the source's error, and its receiver an early end`, async (t) => {
     const { a, b } = await open(t);
     const seen = Promise.withResolvers<unknown>();
-    b.bulk.serve('cut', async ({ body }) => {
+    b.bulk.serve('early', async ({ body }) => {
       await collect(body).then(seen.resolve, seen.resolve);
       return {};
     });
@@ -178,7 +178,7 @@ export const conformBulk = (test: TestFn, name: string, open: BulkPair): void =>
       yield new Uint8Array(MiB);
       throw new ShoalError('UNPROCESSABLE', 'the client lied');
     };
-    const error = await t.throwsAsync(a.bulk.request(b.self, 'PUT', 'cut/x', { body: source() }), {
+    const error = await t.throwsAsync(a.bulk.request(b.self, 'PUT', 'early/x', { body: source() }), {
       instanceOf: ShoalError,
     });
     t.is(error?.code, 'UNPROCESSABLE');

@@ -16,6 +16,13 @@ export async function* pieces(bytes: Uint8Array, size = 64 * KiB): AsyncGenerato
   for (let at = 0; at < bytes.length; at += size) yield bytes.subarray(at, at + size);
 }
 
+/** Zeros, with a random stretch in each chunk. Its chunks differ, and are cheap to store but long enough for offers and stripes. */
+export const sparseBytes = (length: number): Buffer => {
+  const bytes = Buffer.alloc(length);
+  for (let at = 0; at < length; at += 4 * MiB) randomBytes(160 * KiB).copy(bytes, at);
+  return bytes;
+};
+
 export const collect = async (source: AsyncIterable<Uint8Array>): Promise<Buffer> => {
   const parts: Uint8Array[] = [];
   for await (const part of source) parts.push(Uint8Array.from(part));

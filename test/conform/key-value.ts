@@ -185,7 +185,7 @@ export const conformKeyValue = (
     const key = new Uint8Array(1_900).fill(7);
     const value = new Uint8Array(1_500_000).map((_, index) => index % 251);
     await store.transact((writer) => writer.put(key, value));
-    t.deepEqual(Buffer.from(store.get(key) ?? []), Buffer.from(value));
+    t.is(Buffer.compare(store.get(key) ?? new Uint8Array(), value), 0);
     const [entry] = [...store.range({ from: key })];
     t.is(Buffer.compare(entry?.value ?? new Uint8Array(), value), 0);
   });

@@ -3,7 +3,7 @@ import type { ExecutionContext, TestFn } from 'ava';
 import type { Rpc } from '../../agent/peer/port.ts';
 import { ShoalError } from '../../proto/error.ts';
 
-/** Two that reach each other; anew for each test. */
+/** Two that reach each other. Tests may share them. */
 export type RpcPair = (t: ExecutionContext) => Promise<{ readonly a: Rpc; readonly b: Rpc }>;
 
 export const conformRpc = (test: TestFn, name: string, open: RpcPair): void => {
@@ -76,6 +76,8 @@ export const conformRpc = (test: TestFn, name: string, open: RpcPair): void => {
       signal.addEventListener('abort', () => stopped.resolve());
       return new Promise(() => {});
     });
+    // Opens the stream. A request that times out before that never reaches its handler.
+    await t.throwsAsync(a.request(b.self, 'test.none', null));
     const error = await t.throwsAsync(a.request(b.self, 'test.hang', null, { timeoutMs: 100 }), {
       instanceOf: ShoalError,
     });
@@ -88,19 +90,19 @@ export const conformRpc = (test: TestFn, name: string, open: RpcPair): void => {
     const { a, b } = await open(t);
     const started = Promise.withResolvers<void>();
     const stopped = Promise.withResolvers<void>();
-    b.handle('test.hang', (_from, _body, signal) => {
+    b.handle('test.wait', (_from, _body, signal) => {
       started.resolve();
       signal.addEventListener('abort', () => stopped.resolve());
       return new Promise(() => {});
     });
     const stop = new AbortController();
-    const request = a.request(b.self, 'test.hang', null, { signal: stop.signal });
+    const request = a.request(b.self, 'test.wait', null, { signal: stop.signal });
     await started.promise;
     stop.abort(new Error('enough'));
     await t.throwsAsync(request, { message: 'enough' });
     await stopped.promise;
     await t.throwsAsync(
-      a.request(b.self, 'test.hang', null, { signal: AbortSignal.abort(new Error('no')) }),
+      a.request(b.self, 'test.wait', null, { signal: AbortSignal.abort(new Error('no')) }),
       {
         message: 'no',
       },

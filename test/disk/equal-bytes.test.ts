@@ -8,8 +8,11 @@ import { withOneFormPerId } from '../../agent/disk/image/base-images.ts';
 import { openChunkCache } from '../../agent/disk/image/chunk-cache.ts';
 import { codes } from '../../proto/policy.ts';
 import { KiB, MiB } from '../../proto/units.ts';
+import { useVirtualTime } from '../fake/steady-time.ts';
 import { prng } from '../sim/prng.ts';
 import { startRig } from './rig.ts';
+
+useVirtualTime(test);
 
 const [code] = codes;
 const seeds = Number(process.env.SHOAL_SEEDS ?? 3);

@@ -4,8 +4,11 @@ import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } 
 import test from 'ava';
 import { ShoalError } from '../../proto/error.ts';
 import { GiB, KiB, MiB } from '../../proto/units.ts';
+import { useVirtualTime } from '../fake/steady-time.ts';
 import { until } from '../until.ts';
 import { startRig } from './rig.ts';
+
+useVirtualTime(test);
 
 const disk = { id: 'd', projectId: 'p', sizeBytes: GiB };
 const snapshot = { diskId: 'd', snapshotId: 's' };

@@ -4,9 +4,12 @@ import { closeSync, copyFileSync, ftruncateSync, openSync, readSync, writeSync }
 import { dirname, join } from 'node:path';
 import test from 'ava';
 import { KiB, MiB } from '../../proto/units.ts';
+import { steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
 import { prng } from '../sim/prng.ts';
 import { until } from '../until.ts';
 import { startRig } from './rig.ts';
+
+useVirtualTime(test);
 
 const seeds = Number(process.env.SHOAL_SEEDS ?? 3);
 const steps = 150;
@@ -33,6 +36,9 @@ const run = async (t, seed) => {
   // The collector is as eager as can be: it must never take a chunk that is needed.
   const eager = { collectGraceMs: 100, collectEveryMs: 500 };
   await using rig = await startRig([3, 1, 2][seed % 3], { segmentBytes: 256 * KiB }, eager);
+  // Transfers take time, so that compaction, sweeps and the collector overlap with the steps.
+  const pause = () => steadyTimers.sleep(Math.random() * 40);
+  rig.cluster.bulkHook = pause;
   const stream = createCipheriv('aes-128-ctr', Buffer.alloc(16, seed), Buffer.alloc(16));
   const directory = dirname(rig.hosts[0].socketOf('x'));
   const disks = [];
@@ -145,6 +151,7 @@ const run = async (t, seed) => {
 
   await create();
   for (let step = 0; step < steps; step++) {
+    if (step % 5 === 0) await pause();
     const disk = random.pick(disks);
     await (random.chance(0.55) ? write(disk) : actions[random.pick(Object.keys(actions))](disk));
   }

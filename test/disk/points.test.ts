@@ -7,9 +7,12 @@ import { blockBytes, pointsMax } from '../../agent/disk/port.ts';
 import { recordCodec } from '../../agent/disk/process/protocol.ts';
 import { rowBytesMax } from '../../agent/table/limits.ts';
 import { ShoalError } from '../../proto/error.ts';
+import { useVirtualTime } from '../fake/steady-time.ts';
 import { until } from '../until.ts';
 import { startRig } from './rig.ts';
 import { disk, scripted } from './script.ts';
+
+useVirtualTime(test);
 
 const refsOf = (snapshotId, diskIds = ['d', 'e']) => diskIds.map((diskId) => ({ diskId, snapshotId }));
 

@@ -7,10 +7,13 @@ import { openPortableDisks } from '../../agent/disk/portable.ts';
 import { planCleaning, surveyDisk } from '../../agent/disk/reclaim/survey.ts';
 import { ShoalError } from '../../proto/error.ts';
 import { MiB } from '../../proto/units.ts';
+import { useVirtualTime } from '../fake/steady-time.ts';
 import { prng } from '../sim/prng.ts';
 import { until } from '../until.ts';
 import { memoryStore, runtime } from './memory-store.ts';
 import { startRig } from './rig.ts';
+
+useVirtualTime(test);
 
 const { signal } = new AbortController();
 const leaf = 4096;

@@ -1,6 +1,7 @@
 /** Hosts with real disks, chunk stores, files and sockets in one process. They share one set of tables. */
 
 import { execFile } from 'node:child_process';
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { mkdirSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -28,6 +29,14 @@ const quickSettings = { ...defaultDiskSettings, segmentBytes: MiB, refreshEveryM
 const oneOfEach = (open) => {
   const opened = new Map();
   return (schema) => opened.get(schema.name) ?? opened.set(schema.name, open(schema)).get(schema.name);
+};
+
+/** A socket that keeps the event loop alive would stop virtual time. */
+const listenUnreferenced = (log, ...args) => {
+  const channel = 'tracing:net.server.listen:asyncStart';
+  const unref = ({ server, options }) => options.path && server.unref();
+  subscribe(channel, unref);
+  return listenOnSocket(log)(...args).finally(() => unsubscribe(channel, unref));
 };
 
 export const startRig = async (count = 3, settings = {}, chunkSettings = {}) => {
@@ -78,7 +87,7 @@ export const startRig = async (count = 3, settings = {}, chunkSettings = {}) => 
       readImageChunk: await openCache(join(directory, 'disk-cache'), relayed.content),
       listen(path, owner, device) {
         devices.set(path, device);
-        return listenOnSocket(runtime.log)(path, owner, device);
+        return listenUnreferenced(runtime.log, path, owner, device);
       },
     });
     mkdirSync(logDirectory);

@@ -1,7 +1,10 @@
 import { randomBytes } from 'node:crypto';
 import test from 'ava';
 import { GiB, KiB, MiB } from '../../proto/units.ts';
+import { useVirtualTime } from '../fake/steady-time.ts';
 import { startRig } from './rig.ts';
+
+useVirtualTime(test);
 
 test('an update keeps its gaps, and stores only the blocks that differ', async (t) => {
   await using rig = await startRig(1);

@@ -8,7 +8,9 @@
  *     steady   0 ── 5 ── 10 ───────────────────────────  30 ──   35
  *
  * Wall time stays the real one: it is compared with what other programs and the test itself read.
+ * A test file that needs no sockets or child processes should call `useVirtualTime` instead.
  */
+import type { TestFn } from 'ava';
 import type { Clock, Timers } from '../../agent/runtime/ports.ts';
 
 const beatMs = 5;
@@ -23,15 +25,20 @@ interface Due {
 let nowMs = 0;
 let seenMs = performance.now();
 const dues = new Set<Due>();
-const read = (): number => nowMs + Math.min(performance.now() - seenMs, stepMsMax);
+/** In virtual time, wall time less monotonic time. */
+let virtual: { readonly epochMs: number } | undefined;
+const read = (): number => (virtual ? nowMs : nowMs + Math.min(performance.now() - seenMs, stepMsMax));
 
-const beat = setInterval(() => {
-  nowMs = read();
+const advanceTo = (timeMs: number): void => {
+  nowMs = timeMs;
   seenMs = performance.now();
   const ready = [...dues].filter(({ atMs }) => atMs <= nowMs).sort((a, b) => a.atMs - b.atMs);
   // What runs first may call off what comes after it.
   for (const due of ready) if (forget(due)) due.work();
-}, beatMs).unref();
+};
+
+const startBeat = () => setInterval(() => advanceTo(read()), beatMs).unref();
+let beat = startBeat();
 
 const forget = (due: Due): boolean => {
   const held = dues.delete(due);
@@ -39,12 +46,16 @@ const forget = (due: Due): boolean => {
   return held;
 };
 
-export const steadyClock: Clock = { wallMs: () => Date.now(), monotonicMs: read };
+export const steadyClock: Clock = {
+  wallMs: () => (virtual ? virtual.epochMs + nowMs : Date.now()),
+  monotonicMs: read,
+};
 
 const after = (delayMs: number, work: () => void): (() => void) => {
-  const due = { atMs: read() + delayMs, work };
+  // As in Node, a timer takes at least 1 ms. A loop of shorter ones would hold virtual time still.
+  const due = { atMs: read() + Math.max(1, Math.ceil(delayMs)), work };
   dues.add(due);
-  beat.ref();
+  if (!virtual) beat.ref();
   return () => void forget(due);
 };
 
@@ -63,4 +74,35 @@ export const steadyTimers: Timers = {
       });
       signal?.addEventListener('abort', abort, { once: true });
     }),
+};
+
+/**
+ * Puts this clock, and so `until` and the rigs, on virtual time for one test file. Time stands still while the process has
+ * work, including file I/O and threads, and then jumps to the next timer. Waiting is free, and no timer overtakes a slow disk.
+ * An open socket, a child process, a real timer or a loop that never sleeps stops the clock for as long as it lasts.
+ */
+export const useVirtualTime = (test: TestFn): void => {
+  /** ava's listener fails every pending test when the event loop is empty. It is called only when no timer is left. */
+  let idleListeners: NodeJS.BeforeExitListener[] = [];
+  const jump = (code: number): void => {
+    const nextMs = dues.values().reduce((first, { atMs }) => Math.min(first, atMs), Infinity);
+    if (nextMs < Infinity) setImmediate(advanceTo, nextMs);
+    else for (const listener of idleListeners) listener(code);
+  };
+  test.serial.before(async () => {
+    // ava adds its listener after it has started the first hook.
+    await new Promise(setImmediate);
+    idleListeners = process.listeners('beforeExit');
+    process.removeAllListeners('beforeExit').on('beforeExit', jump);
+    clearInterval(beat);
+    nowMs = Math.ceil(read());
+    virtual = { epochMs: Date.now() - nowMs };
+  });
+  test.after.always(() => {
+    process.off('beforeExit', jump);
+    for (const listener of idleListeners) process.on('beforeExit', listener);
+    dues.clear();
+    virtual = undefined;
+    beat = startBeat();
+  });
 };

@@ -49,7 +49,7 @@ test('crash: after kill -9 every event that was flushed is read, in order', asyn
   const clusterId = newClusterId();
   for (let round = 0; round < 2; round++) {
     const script = new URL('./child-writer.ts', import.meta.url).pathname;
-    const child = spawn(process.execPath, [script, directory, clusterId], {
+    const child = spawn(process.execPath, [...process.execArgv, script, directory, clusterId], {
       stdio: ['ignore', 'pipe', 'inherit'],
     });
     t.teardown(() => child.kill('SIGKILL'));

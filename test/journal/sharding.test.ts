@@ -171,25 +171,23 @@ test('sharding: when four hosts become three, the first read on each has all eve
 
 const zonesOf = (count, zoneOf) =>
   new Map(Array.from({ length: count }, (_, at) => [hostId(at), zoneOf(at)]));
-const loadOf = (zones) =>
-  Map.groupBy(
-    [...zones.keys()].flatMap((author) => chooseHolders(author, zones)),
-    (host) => host,
-  );
+const holdersIn = (zones) => [...zones.keys()].map((author) => chooseHolders(author, zones));
+const loadOf = (chosen) => Map.groupBy(chosen.flat(), (host) => host);
 
 test('holders: they are in different zones, and no host of 300 gets many logs', (t) => {
   const zones = zonesOf(300, (at) => `dc${at % 2}/rack${at % 6}`);
-  for (const author of zones.keys()) {
-    const places = chooseHolders(author, zones).map((host) => zones.get(host));
+  const chosen = holdersIn(zones);
+  for (const holders of chosen) {
+    const places = holders.map((host) => zones.get(host));
     t.deepEqual([new Set(places).size, new Set(places.map((zone) => zone.slice(0, 3))).size], [3, 2]);
   }
   t.true(
     Math.max(
-      ...loadOf(zones)
+      ...loadOf(chosen)
         .values()
         .map(({ length }) => length),
     ) <= 10,
   );
   const lopsided = zonesOf(300, (at) => (at === 0 ? 'alone' : 'rest'));
-  t.true(loadOf(lopsided).get(hostId(0)).length <= 32);
+  t.true(loadOf(holdersIn(lopsided)).get(hostId(0)).length <= 32);
 });

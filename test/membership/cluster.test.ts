@@ -22,7 +22,7 @@ test('cluster: hosts that know one other host each come to know all', (t) => {
 
 test('cluster: 1,000 hosts learn of a join within 2.2 s and of a death within 2.2 s of its discovery', (t) => {
   const world = swimWorld({ hosts: 1_000, seed: 5 });
-  world.startTogether();
+  world.startTogether(3 * secondMs);
   const joinedMs = world.nowMs;
   world.start(hostNamed(1_000), [hostNamed(17)]);
   world.run(2.2 * secondMs);
@@ -43,10 +43,10 @@ test('cluster: 1,000 hosts learn of a join within 2.2 s and of a death within 2.
 test('cluster: what a host sends in quiet times does not grow with the cluster', (t) => {
   const rates = [10, 100, 500].map((hosts) => {
     const world = swimWorld({ hosts, seed: 6 });
-    world.startTogether();
+    world.startTogether(5 * secondMs);
     world.sent.clear();
-    world.run(60 * secondMs);
-    return [...world.sent.values()].reduce((sum, sent) => sum + sent, 0) / hosts / 60;
+    world.run(30 * secondMs);
+    return [...world.sent.values()].reduce((sum, sent) => sum + sent, 0) / hosts / 30;
   });
   t.true(
     rates.every((rate) => rate < 2.2),

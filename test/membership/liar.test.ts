@@ -6,8 +6,11 @@ import { loopbackSettings } from '../../agent/membership/settings.ts';
 import { memoryKeyValue } from '../../agent/store/memory-key-value.ts';
 import type { HostId } from '../../proto/ids.ts';
 import { fakeSigner } from '../fake/signer.ts';
+import { steadyClock, useVirtualTime } from '../fake/steady-time.ts';
 import { until } from '../until.ts';
 import { fakeNetwork, fakeRoster, hostId } from './fake-network.ts';
+
+useVirtualTime(test);
 
 const swim = {
   ...loopbackSettings,
@@ -55,14 +58,14 @@ const isWell = (members: OwnMembers, host: HostId): boolean => members.get(host)
 
 test('liar: no incarnation that it makes up buries a host for good', async (t) => {
   const { a, b, voice } = await village(t);
-  for (const incarnation of [2 ** 48, Date.now() + 86_400_000]) {
+  for (const incarnation of [2 ** 48, steadyClock.wallMs() + 86_400_000]) {
     const facts = [{ host: second, incarnation, state: 'left', card: incarnation }];
     await voice.rpc.request(first, 'membership', { kind: 'gossip', facts });
     voice.gossip.publish('members', { facts });
     t.true(isWell(a, second), 'nobody can have it, so it says nothing');
   }
   const before = b.get(second)?.incarnation ?? 0;
-  const highest = Date.now();
+  const highest = steadyClock.wallMs();
   const facts = [{ host: second, incarnation: highest, state: 'left', card: 1 }];
   await voice.rpc.request(first, 'membership', { kind: 'gossip', facts });
   await until(

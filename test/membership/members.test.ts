@@ -7,8 +7,11 @@ import { memoryKeyValue } from '../../agent/store/memory-key-value.ts';
 import { formatHostVersion } from '../../proto/format.ts';
 import type { HostId } from '../../proto/ids.ts';
 import { fakeSigner } from '../fake/signer.ts';
+import { useVirtualTime } from '../fake/steady-time.ts';
 import { until } from '../until.ts';
 import { fakeNetwork, fakeRoster, hostId } from './fake-network.ts';
+
+useVirtualTime(test);
 
 const quick: SwimSettings = {
   ...loopbackSettings,

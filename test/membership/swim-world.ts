@@ -154,13 +154,13 @@ export const swimWorld = (options: {
     sent,
     start,
     /** All know of each other as alive already, as after a long quiet time. */
-    startTogether(): void {
+    startTogether(settleMs = minuteMs): void {
       const facts = names.map((host) => ({ host, incarnation: 1, state: 'alive' as const, card: 1 }));
       const [first, ...others] = names;
       if (first === undefined) return;
       start(first, [], { known: facts });
       for (const host of others) start(host, [], { like: nodes.get(first)?.core.table as MemberTable });
-      run(minuteMs);
+      run(settleMs);
       events.length = 0;
     },
     kill: (host: HostId): void => void down.add(host),

@@ -5,8 +5,14 @@ import { conformGossip } from '../conform/gossip.ts';
 import { conformRpc } from '../conform/rpc.ts';
 import { askOften, startCluster, startPair } from './cluster.ts';
 
-conformRpc(test, 'rpc', async (t) => {
-  const [a, b] = await startPair(t);
+const stops = new AsyncDisposableStack();
+test.before(async (t) => {
+  t.context.pair = await startPair({ teardown: (stop) => stops.defer(stop) });
+});
+test.after.always(() => stops.disposeAsync());
+
+conformRpc(test.serial, 'rpc', async (t) => {
+  const [a, b] = t.context.pair;
   return { a: a.peer.rpc, b: b.peer.rpc };
 });
 
@@ -17,7 +23,7 @@ conformRpc(test, 'rpc on a direct link', async (t) => {
 
 conformGossip(test, 'gossip', async (t) => (await startCluster(t, 3)).hosts.map((host) => host.peer));
 
-conformBulk(test, 'bulk', async (t) => {
-  const [a, b] = await startPair(t);
+conformBulk(test.serial, 'bulk', async (t) => {
+  const [a, b] = t.context.pair;
   return { a: a.peer, b: b.peer };
 });

@@ -8,9 +8,12 @@ import { ShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
 import { newClusterId } from '../../proto/ids.ts';
 import type { RosterChange, RosterStep } from '../../proto/message/roster.ts';
+import { steadyClock, useVirtualTime } from '../fake/steady-time.ts';
 import { until } from '../until.ts';
 import { recordingRuntime, tempDirectory } from './cluster.ts';
 import { names, openTown, type Townsman } from './roster-town.ts';
+
+useVirtualTime(test);
 
 type Town = Awaited<ReturnType<typeof openTown>>;
 
@@ -20,7 +23,7 @@ const made = (
   by: Townsman,
   change: RosterChange,
   voters: readonly Townsman[],
-  { forced = false, atMs = Date.now() } = {},
+  { forced = false, atMs = steadyClock.wallMs() } = {},
 ): RosterStep => {
   const { version, digest } = by.roster.position();
   const step = signStep(by.key, town.clusterId(), {
@@ -82,7 +85,7 @@ test('roster: two operators at once are both obeyed, in one order', async (t) =>
   await Promise.all([
     a.roster.add(d, 'host-4'),
     b.roster.add(e, 'host-5'),
-    c.roster.expire(b.self, Date.now() + 3_600_000),
+    c.roster.expire(b.self, steadyClock.wallMs() + 3_600_000),
     b.roster.remove(f),
   ]);
   await town.meet(a, b, c);
@@ -164,7 +167,9 @@ test('roster: a removed host cannot undo it by an older word to one that has not
   const town = await openTown(t);
   const [a, b, c] = await startThree(town);
   // What it signs with yesterday's time, on the version before its removal.
-  const undo = made(town, c, { kind: 'remove', hostId: a.self }, [c], { atMs: Date.now() - 86_400_000 });
+  const undo = made(town, c, { kind: 'remove', hostId: a.self }, [c], {
+    atMs: steadyClock.wallMs() - 86_400_000,
+  });
   await a.roster.remove(c.self);
   await b.roster.learn([undo], here);
   t.is(names(b), '1 2 3', 'one vote of three is no majority');
@@ -357,7 +362,7 @@ test('roster: of two forced steps on one version all hosts take the same', async
 test('roster: a host whose time has run out is out on every clock that says so, and taken off by votes', async (t) => {
   const town = await openTown(t);
   const a = await town.found();
-  const b = await town.join(a, 'host-2', { isVoter: false, expiresAtMs: Date.now() + 3_600_000 });
+  const b = await town.join(a, 'host-2', { isVoter: false, expiresAtMs: steadyClock.wallMs() + 3_600_000 });
   t.true(a.roster.has(b.self));
   const changed = new Promise<void>((resolve) => a.roster.onChange(() => resolve()));
   town.aheadMs.set(a.self, 3_600_001);
@@ -374,7 +379,7 @@ test('roster: a host whose time has run out is out on every clock that says so, 
 test('roster: a host whose time has run out stays while it is needed, one at a time, and goes then', async (t) => {
   const town = await openTown(t);
   const a = await town.found();
-  const expiresAtMs = Date.now() + 3_600_000;
+  const expiresAtMs = steadyClock.wallMs() + 3_600_000;
   const b = await town.join(a, 'host-2', { isVoter: false, expiresAtMs });
   const c = await town.join(a, 'host-3', { isVoter: false, expiresAtMs: expiresAtMs + 1 });
   const needed = new Set([b.self, c.self]);
@@ -385,7 +390,7 @@ test('roster: a host whose time has run out stays while it is needed, one at a t
   t.true(a.roster.has(c.self));
   t.true(a.roster.isOver(c.self), 'its time is over all the same');
   t.is(names(a), '1 3');
-  await a.roster.add(c.self, 'host-3', Date.now() + 9_000_000);
+  await a.roster.add(c.self, 'host-3', steadyClock.wallMs() + 9_000_000);
   t.false(a.roster.isOver(c.self), 'invited again');
   await a.roster.expire(c.self, expiresAtMs);
   const changed = new Promise<void>((resolve) => a.roster.onChange(() => resolve()));

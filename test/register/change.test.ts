@@ -5,8 +5,11 @@ import { changeRegister, type RegisterWorld, readRegister } from '../../agent/re
 import { changeAttemptsMax } from '../../agent/register/limits.ts';
 import type { Reply, Request, Value } from '../../agent/register/message.ts';
 import type { HostId } from '../../proto/ids.ts';
+import { steadyClock, steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
 import { until } from '../until.ts';
 import { bytes, host, majority, text } from './make.ts';
+
+useVirtualTime(test);
 
 /** Acceptors in memory; `meddle` sees each request first and may fail it or answer itself. */
 const cluster = (
@@ -27,7 +30,7 @@ const cluster = (
     },
     ballots: ballotSource(host(name), Math.random),
     timers: { sleep: () => new Promise((resolve) => setImmediate(resolve)) },
-    clock: { monotonicMs: () => performance.now() },
+    clock: steadyClock,
     chance: { random: Math.random },
   });
   return { world, handle, states, asked, access: { name: 'row', sets: () => [majority(names)] } };
@@ -36,10 +39,7 @@ const cluster = (
 const add = (current: Value): Value => bytes(String(Number(text(current) ?? '0') + 1));
 
 test('change: callers that race are all counted exactly once', async (t) => {
-  const { world, access } = cluster(
-    'abc',
-    () => new Promise((resolve) => setTimeout(resolve, Math.random() * 3)),
-  );
+  const { world, access } = cluster('abc', () => steadyTimers.sleep(Math.random() * 3));
   const callers = ['p', 'q', 'r'].map(world);
   const outcomes = await Promise.allSettled(
     callers.flatMap((caller) => [0, 1].map(() => changeRegister(caller, { ...access, next: add }))),
@@ -151,7 +151,7 @@ test('change: an owner that has promised more than it holds gets what the others
   const { world, access, handle, states } = cluster('abc', async (to) => {
     if (to !== host('c')) return undefined;
     if (isCut) throw new Error('cut off');
-    await new Promise((resolve) => setTimeout(resolve, 5));
+    await steadyTimers.sleep(5);
     return undefined;
   });
   const { accepted } = await changeRegister(world('p'), { ...access, next: add });

@@ -90,8 +90,9 @@ for (const [what, count, partitionBits, make] of shapes.slice(1))
       const after = balance(next.drafts, 3, { partitionBits, before, previous });
       moved += countMoves(previous, after.assignment);
       least += Math.abs(loadOf(after.assignment, next.id) - loadOf(previous, next.id));
+      const loads = loadsOf(after.assignment);
       const fullest = Math.max(
-        ...fullness(next.drafts, after).map((full, at) => full - 2 / (loadsOf(after.assignment)[at] ?? 1)),
+        ...fullness(next.drafts, after).map((full, at) => full - 2 / (loads[at] ?? 1)),
       );
       t.true(fullest <= 1.1, `step ${step}: ${fullest}`);
       ({ drafts } = next);

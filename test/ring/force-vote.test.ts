@@ -1,16 +1,18 @@
 import test from 'ava';
 import { voteOnForce } from '../../agent/ring/force-vote.ts';
-import { systemTimers } from '../../agent/runtime/system/timers.ts';
 import { ShoalError } from '../../proto/error.ts';
 import type { Layout } from '../../proto/message/layout.ts';
+import { steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
 import { fakeNetwork, hostId } from '../membership/fake-network.ts';
 import { firstLayout, layoutAfter, memberOf } from './make.ts';
+
+useVirtualTime(test);
 
 const previous = firstLayout(memberOf(hostId(0)), 4);
 const [mine, theirs] = ['forced out', 'removed'].map((reason) =>
   layoutAfter(previous, [memberOf(hostId(0))], reason),
 ) as [Layout, Layout];
-const world = { timers: systemTimers, log: fakeNetwork().runtime().log };
+const world = { timers: steadyTimers, log: fakeNetwork().runtime().log };
 
 test('force vote: voters that have not heard of the removal are asked again', async (t) => {
   let asked = 0;

@@ -4,9 +4,12 @@ import { layoutKeeper } from '../../agent/ring/layout-keeper.ts';
 import { layoutStore } from '../../agent/ring/layout-store.ts';
 import type { KeyValue } from '../../agent/store/key-value.ts';
 import { memoryKeyValue } from '../../agent/store/memory-key-value.ts';
+import { useVirtualTime } from '../fake/steady-time.ts';
 import { fakeNetwork, hostId } from '../membership/fake-network.ts';
 import { until } from '../until.ts';
 import { firstLayout, layoutAfter, memberOf } from './make.ts';
+
+useVirtualTime(test);
 
 /** Transactions end one after the other, each when the test says so. */
 const steppedStore = () => {

@@ -12,9 +12,12 @@ import { memoryKeyValue } from '../../agent/store/memory-key-value.ts';
 import type { HostId } from '../../proto/ids.ts';
 import type { Layout, LayoutTale } from '../../proto/message/layout.ts';
 import { fakeSigner } from '../fake/signer.ts';
+import { steadyClock, useVirtualTime } from '../fake/steady-time.ts';
 import { fakeNetwork, fakeRoster, hostId } from '../membership/fake-network.ts';
 import { until } from '../until.ts';
 import { firstLayout, layoutAfter } from './make.ts';
+
+useVirtualTime(test);
 
 const quick: RingSettings = {
   partitionBits: 6,
@@ -208,10 +211,10 @@ test('ring: a host that left on purpose stays in the layout for as long as a dea
   const version = a.ring.newest;
   await house.leave(c);
   await until('left', () => a.members.get(c.self)?.state === 'left');
-  const leftAt = Date.now();
+  const leftAt = steadyClock.wallMs();
   t.is(a.ring.newest, version);
   await settled('two are left', [a, b]);
-  t.true(Date.now() - leftAt > 300, 'not before its time');
+  t.true(steadyClock.wallMs() - leftAt > 300, 'not before its time');
 });
 
 test('ring: many joins at once and proposals by several hosts end in one chain', async (t) => {
@@ -794,7 +797,7 @@ test('ring: the history tells when, by which host and why; the plan what the nex
   t.regex(newest?.reason ?? '', /^joined: .*host 2$/);
   t.is(older.at(-1)?.reason, 'founded');
   t.true([a.self, b.self, c.self].includes(newest?.hostId as HostId));
-  t.true(Math.abs((newest?.atMs ?? 0) - Date.now()) < 60_000);
+  t.true(Math.abs((newest?.atMs ?? 0) - steadyClock.wallMs()) < 60_000);
   await a.ring.pause(true, 'ada');
   await house.start(3);
   await until('planned', () => a.ring.plan().next !== null);

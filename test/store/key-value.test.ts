@@ -60,7 +60,7 @@ const syncedOf = async (t: ExecutionContext, slow: string, count: number, bytes:
   const { stderr } = spawnSync(
     'strace',
     [
-      ...['-f', '-s', '16', '-e', 'trace=openat,fdatasync,write,pwrite64'],
+      ...['-f', '--seccomp-bpf', '-s', '16', '-e', 'trace=openat,fdatasync,write,pwrite64'],
       ...['-e', `inject=${slow}`],
       ...[process.execPath, '--disable-warning=ExperimentalWarning', writerPath],
       ...[join(await folder(t), 'rows'), String(count), String(bytes)],

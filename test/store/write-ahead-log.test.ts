@@ -131,10 +131,11 @@ for (const seed of [11, 12, 13, 14])
       const [from, to] = [`${chance(300)}`.padStart(3, '0'), `${chance(300)}`.padStart(3, '0')];
       const limit = 1 + chance(20);
       const range = { from: bytes(from), to: bytes(to) };
-      t.deepEqual(contentOf(store, { ...range, limit }), expected(from, to).slice(0, limit));
-      t.deepEqual(
-        contentOf(store, { ...range, limit, reverse: true }),
-        expected(from, to).reverse().slice(0, limit),
+      const wanted = expected(from, to);
+      t.is(contentOf(store, { ...range, limit }).join(), wanted.slice(0, limit).join());
+      t.is(
+        contentOf(store, { ...range, limit, reverse: true }).join(),
+        wanted.reverse().slice(0, limit).join(),
       );
       if (chance(40) > 0) continue;
       // As after a crash, also in the middle of lmdb's own writing; or as after a good end.

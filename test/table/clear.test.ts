@@ -12,8 +12,10 @@ import { encodeSortKey, placeFinder } from '../../agent/table/storage/keys.ts';
 import { mergeRow } from '../../agent/table/storage/merge-row.ts';
 import { isLive, wrapValue } from '../../agent/table/storage/row.ts';
 import { readRow } from '../../agent/table/storage/row-store.ts';
-import { steadyTimers } from '../fake/steady-time.ts';
+import { steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
 import { type Cluster, cluster, hostId, type TestHost, until } from './cluster.ts';
+
+useVirtualTime(test);
 
 interface Thing {
   readonly size: number;

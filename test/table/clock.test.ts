@@ -5,7 +5,10 @@ import { placeFinder } from '../../agent/table/storage/keys.ts';
 import { ShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
 import { hourMs } from '../../proto/units.ts';
+import { steadyClock, steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
 import { cluster, until } from './cluster.ts';
+
+useVirtualTime(test);
 
 interface Thing {
   readonly size: number;
@@ -52,7 +55,7 @@ test('clock: what a host with a wild one wrote in vain is outdone by what others
   net.onRequest = (to: HostId) => {
     if (to === hostA.id) throw new ShoalError('UNREACHABLE', 'gone meanwhile');
   };
-  await new Promise((resolve) => setTimeout(resolve, 5));
+  await steadyTimers.sleep(5);
   await b.put('p', 'row', { size: 3 });
   t.is((await c.get('p', 'row'))?.size, 3);
   net.onRequest = () => {};
@@ -88,7 +91,9 @@ test('clock: what was deleted and collected while all ran ahead can be written a
   await a.delete('p', 'row');
   const place = (host: (typeof hosts)[number]) => placeFinder(host.ring)('thing', 'p').partition;
   await until(() =>
-    hosts.every((host) => readCutoff(sub(host.keyValue, 'table'), place(host)).cutoff > Date.now() + hourMs),
+    hosts.every(
+      (host) => readCutoff(sub(host.keyValue, 'table'), place(host)).cutoff > steadyClock.wallMs() + hourMs,
+    ),
   );
   for (const host of hosts) host.skewMs = 0;
   await b.put('p', 'row', { size: 2 });

@@ -4,8 +4,10 @@ import { readCutoff } from '../../agent/table/gc/cutoff.ts';
 import { oldestTombstone } from '../../agent/table/gc/tombstones.ts';
 import { encodeSortKey, placeFinder } from '../../agent/table/storage/keys.ts';
 import { readRow } from '../../agent/table/storage/row-store.ts';
-import { steadyTimers } from '../fake/steady-time.ts';
+import { steadyClock, steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
 import { type Cluster, cluster, hostId, type TestHost, until } from './cluster.ts';
+
+useVirtualTime(test);
 
 interface Thing {
   readonly size: number;
@@ -84,7 +86,7 @@ test('collection: a put that comes after what deleted it was collected is refuse
   const all = await cluster(t, quick);
   const [x, y] = [at(all.hosts, 0), at(all.hosts, 1)];
   const rows = openAll(all);
-  const beganMs = Date.now();
+  const beganMs = steadyClock.wallMs();
   await at(rows, 0).put('p', 'row', { size: 1 });
   await at(rows, 0).delete('p', 'row');
   await until(() => all.hosts.every((host) => cutoffOf(host) > 0 && !holds(host, 'row')));
@@ -152,7 +154,7 @@ test('collection: nobody takes a fence of the future, or one of a host that owns
   const all = await cluster(t, { hosts: 4, owners: 3 });
   const [x, y] = all.hosts as [TestHost, TestHost];
   const { partition } = placeFinder(x.ring)(schema.name, 'p');
-  const fence = { layout: 1, upTo: Date.now() + 60_000, isOld: false };
+  const fence = { layout: 1, upTo: steadyClock.wallMs() + 60_000, isOld: false };
   const state = { epoch: 1, decided: 0, cutoff: 0 };
   const body = { layout: 1, operations: [{ do: 'collect', partition, state, fence }] };
   const asked = (from: TestHost) => all.net.rpc(from.id).request(y.id, 'table.ask', body);
@@ -169,7 +171,7 @@ test('collection: a round that died after its fences ends with the next layout, 
   await at(rows, 0).put('p', 'row', { size: 1 });
   await until(() => [x, y, z].every((host) => holds(host, 'row')));
   const { partition } = placeFinder(x.ring)(schema.name, 'p');
-  const upTo = Date.now();
+  const upTo = steadyClock.wallMs();
   for (const to of [y, z]) {
     const fence = { layout: 1, upTo, isOld: false };
     const state = { epoch: 1, decided: 0, cutoff: 0 };

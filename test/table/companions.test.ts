@@ -2,7 +2,10 @@ import test from 'ava';
 import type { Static } from 'typebox';
 import { alongMax } from '../../proto/message/row.ts';
 import type { BatchAnswer } from '../../proto/message/table.ts';
+import { useVirtualTime } from '../fake/steady-time.ts';
 import { cluster, hostId, until } from './cluster.ts';
+
+useVirtualTime(test);
 
 interface Thing {
   readonly size: number;

@@ -1,7 +1,10 @@
 import test from 'ava';
 import { conformTables } from '../conform/tables.ts';
+import { useVirtualTime } from '../fake/steady-time.ts';
 import { fakeTables } from '../fake/tables.ts';
 import { cluster } from './cluster.ts';
+
+useVirtualTime(test);
 
 /** The fake is one host that everybody talks to; a schema is opened once there as well. */
 conformTables(test, 'fake tables', async () => {

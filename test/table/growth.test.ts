@@ -8,10 +8,13 @@ import { rowRing } from '../../agent/table/growth/row-ring.ts';
 import { raiseFloor, readFloor } from '../../agent/table/recovery/life-notes.ts';
 import { placeFinder } from '../../agent/table/storage/keys.ts';
 import { atDepth, isWithin, parentOf } from '../../agent/table/storage/row-partition.ts';
+import { useVirtualTime } from '../fake/steady-time.ts';
 import { fakeTables } from '../fake/tables.ts';
 import { unburied, unsplit, untrueTrees } from '../sim/check/cluster.ts';
 import { cluster, hostId, until } from './cluster.ts';
 import { layouts, testRing } from './network.ts';
+
+useVirtualTime(test);
 
 const schema = { name: 'thing', weight: (row) => row.size };
 const keys = Array.from({ length: 120 }, (_, at) => `p${at}`);
@@ -90,7 +93,7 @@ test('growth: each half takes over the last round of collection and its own hold
 });
 
 test('growth: rows are served while a host splits its partitions, it resumes after a restart, and new owners get all', async (t) => {
-  const slowly = { reindexRows: 1, reindexPauseMs: 20, collectAgeMs: 1, collectEveryMs: 50 };
+  const slowly = { reindexRows: 1, reindexPauseMs: 2, collectAgeMs: 1, collectEveryMs: 500 };
   const all = await cluster(t, { hosts: 6, owners: 3, store: 'lmdb', ...slowly });
   const [old, added] = [all.hosts.slice(0, 3), all.hosts.slice(3)];
   const rows = added[0].tables.rows(schema);

@@ -3,8 +3,10 @@ import type { KeyValue } from '../../agent/store/key-value.ts';
 import { sub } from '../../agent/store/namespace.ts';
 import { rootOf } from '../../agent/table/storage/tree.ts';
 import { ShoalError } from '../../proto/error.ts';
-import { steadyClock, steadyTimers } from '../fake/steady-time.ts';
+import { steadyClock, steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
 import { type Cluster, cluster, until } from './cluster.ts';
+
+useVirtualTime(test);
 
 interface Thing {
   readonly size: number;

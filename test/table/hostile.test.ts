@@ -1,6 +1,9 @@
 import test from 'ava';
 import { sub } from '../../agent/store/namespace.ts';
+import { useVirtualTime } from '../fake/steady-time.ts';
 import { cluster, hostId } from './cluster.ts';
+
+useVirtualTime(test);
 
 const row = { table: 'thing', partitionKey: 'p', sortKey: 'k' };
 const stamp = { wallMs: 1, count: 0, host: hostId(1) };

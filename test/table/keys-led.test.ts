@@ -1,11 +1,13 @@
-import { mock } from 'node:test';
 import test from 'ava';
 import { mapLimit } from '../../agent/base/map-limit.ts';
 import { sub } from '../../agent/store/namespace.ts';
 import { indexedKeysMax, keyIndexRescanMs, unindexedGroupsMax } from '../../agent/table/limits.ts';
 import { openKeyIndex } from '../../agent/table/rows/key-index.ts';
 import { placeFinder } from '../../agent/table/storage/keys.ts';
+import { useVirtualTime } from '../fake/steady-time.ts';
 import { cluster, until } from './cluster.ts';
+
+useVirtualTime(test);
 
 test('keys led: each partition key of a table that has rows is listed by one host, and by the next when that is away', async (t) => {
   const { hosts } = await cluster(t, { hosts: 5 });
@@ -38,7 +40,7 @@ test('keys led: each partition key of a table that has rows is listed by one hos
 });
 
 test('keys led: on a large store a small table is scanned for once, and later changes are still seen', async (t) => {
-  const { hosts } = await cluster(t, { hosts: 1 });
+  const { hosts } = await cluster(t, { hosts: 1, store: 'lmdb' });
   const [{ tables, keyValue }] = hosts;
   const [few, many] = ['few', 'many'].map((name) => tables.rows({ name }));
   const manyKeys = Array.from({ length: indexedKeysMax + 1 }, (_, at) => `key ${at}`);
@@ -52,11 +54,16 @@ test('keys led: on a large store a small table is scanned for once, and later ch
   await few.put('c', 'row', 'value');
   await few.get('only read', 'row');
 
-  const range = mock.method(keyValue, 'range');
+  const { range } = keyValue;
+  let scans = 0;
+  keyValue.range = (bounds) => {
+    scans++;
+    return range(bounds);
+  };
   t.deepEqual([await keys('few'), await keys('none')], [['b', 'c', 'during the scan'], []]);
-  t.is(range.mock.callCount(), 0);
-  t.deepEqual(await keys('many'), manyKeys.sort());
-  t.true(range.mock.callCount() > 0);
+  t.is(scans, 0);
+  t.is((await keys('many')).join(), manyKeys.sort().join());
+  t.true(scans > 0);
 });
 
 test('keys led: a write that the first scan missed is found by one more scan', async (t) => {

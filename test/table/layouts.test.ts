@@ -1,7 +1,9 @@
 import test from 'ava';
-import { steadyTimers } from '../fake/steady-time.ts';
+import { steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
 import { cluster, hostId, until } from './cluster.ts';
 import { layouts, testRing } from './network.ts';
+
+useVirtualTime(test);
 
 interface Thing {
   readonly size: number;

@@ -4,7 +4,10 @@ import { type LeadWorld, openLead } from '../../agent/table/registers/lead.ts';
 import type { Run } from '../../agent/table/registers/row-registers.ts';
 import { wrapValue } from '../../agent/table/storage/row.ts';
 import { type ErrorCode, ShoalError } from '../../proto/error.ts';
+import { steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
 import { hostId } from './cluster.ts';
+
+useVirtualTime(test);
 
 const [self, first, second] = [hostId(0), hostId(1), hostId(2)];
 const place = { table: 't', partitionKey: 'p', partition: 0, group: new Uint8Array(16) };
@@ -50,13 +53,11 @@ const bench = (
       },
     },
     timers: {
-      after(ms: number, work: () => void) {
-        const timer = setTimeout(() => {
+      after: (ms: number, work: () => void) =>
+        steadyTimers.after(ms, () => {
           if (ms === takeoverMs) periods++;
           work();
-        }, ms / 100);
-        return () => clearTimeout(timer);
-      },
+        }),
     },
   } as unknown as LeadWorld;
   return { lead: openLead(world), ran, asked, bases, periods: () => periods };

@@ -1,7 +1,10 @@
 /** A host of the cluster that lies. What it may do it may do (any host may write any row); its lies must not last. */
 import test from 'ava';
 import type { NamedRow } from '../../proto/message/row.ts';
+import { steadyClock, steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
 import { cluster, hostId, until } from './cluster.ts';
+
+useVirtualTime(test);
 
 const liar = hostId(7);
 const row = { table: 'thing', partitionKey: 'p', sortKey: 'k' };
@@ -82,7 +85,7 @@ test('liar: a row from the end of time can be written over', async (t) => {
   const rpc = net.rpc(liar);
   const never = { wallMs: Number.MAX_SAFE_INTEGER, count: Number.MAX_SAFE_INTEGER, host: liar };
   const state = { kind: 'lww', stamp: never, weight: 1, value: Uint8Array.of(1, 0xc0) } as const;
-  const late = { ...state, stamp: { wallMs: Date.now() + 3_600_000, count: 2 ** 32, host: liar } };
+  const late = { ...state, stamp: { wallMs: steadyClock.wallMs() + 3_600_000, count: 2 ** 32, host: liar } };
   for (const host of hosts) {
     const put = (stamp: typeof never) => ({
       do: 'put',
@@ -108,6 +111,8 @@ test('liar: a row from the end of time can be written over', async (t) => {
     })) as { answers: unknown[] };
     t.like(answers[0], { value: { kind: 'held' } });
   }
+  // The next stamp is a millisecond later, and must be within the hour too.
+  await steadyTimers.sleep(1);
   await rows.put('p', 'k', { by: 'honest' });
   t.is((await rows.get('p', 'k'))?.by, 'honest');
 });

@@ -1,5 +1,5 @@
 /** Hosts in one process: an rpc that can lose, delay and double messages and cut links, and a ring that stands still. */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { Packr } from 'msgpackr';
 import type { Member, MemberCard, Members } from '../../agent/membership/port.ts';
 import type { Rpc, RpcHandler } from '../../agent/peer/port.ts';
@@ -124,13 +124,16 @@ export interface TestRing extends Ring {
   readonly syncers: Syncer[];
 }
 
-const hash = (text: string): Buffer => createHash('sha256').update(text).digest();
-const ranks = new Map<string, Buffer>();
-const rank = (partition: number, host: HostId): Buffer => {
-  const text = `${partition} ${host}`;
-  const known = ranks.get(text) ?? hash(text);
-  ranks.set(text, known);
-  return known;
+const rankings = new Map<string, readonly HostId[]>();
+const ranked = (partition: number, hosts: readonly HostId[]): readonly HostId[] => {
+  const key = `${partition} ${hosts}`;
+  const rank = (host: HostId): Buffer => hash('sha256', `${partition} ${host}`, 'buffer');
+  if (!rankings.has(key))
+    rankings.set(
+      key,
+      hosts.toSorted((a, b) => Buffer.compare(rank(a), rank(b))),
+    );
+  return rankings.get(key);
 };
 
 export const testRing = (
@@ -140,8 +143,6 @@ export const testRing = (
   life = 0,
   widePartitions = 0,
 ): TestRing => {
-  const ranked = (partition: number, hosts: readonly HostId[]): HostId[] =>
-    [...hosts].sort((a, b) => Buffer.compare(rank(partition, a), rank(partition, b)));
   const splitsNow = (): number => all.versions.at(-1)?.splits ?? 0;
   const countNow = (): number => partitionCount << splitsNow();
   const ownerSets = (partition: number): OwnerSet[] =>
@@ -165,7 +166,7 @@ export const testRing = (
     },
     syncers,
     life,
-    partitionOf: (key) => hash(key).readUInt16BE() % countNow(),
+    partitionOf: (key) => Number.parseInt(hash('sha256', key).slice(0, 4), 16) % countNow(),
     ownerSets,
     wideOwners: (partition, width) =>
       all.versions.map(({ version, hosts }) => ({

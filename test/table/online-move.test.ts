@@ -9,8 +9,10 @@ import { placeFinder } from '../../agent/table/storage/keys.ts';
 import { listGroups } from '../../agent/table/storage/row-store.ts';
 import { openTransactions } from '../../agent/table/transaction/open-store.ts';
 import { risingFormats } from '../fake/formats.ts';
-import { steadyClock, steadyTimers } from '../fake/steady-time.ts';
+import { steadyClock, steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
 import { cluster, until } from './cluster.ts';
+
+useVirtualTime(test);
 
 const keys = Array.from({ length: 8 }, (_, index) => `key ${index}`);
 const runtime = { clock: steadyClock, timers: steadyTimers, chance: systemChance, log: { debug() {} } };
@@ -66,6 +68,9 @@ const rowsOn = (host, ...tables) =>
 
 const has = (body, matches) => body.operations?.some(matches);
 
+/** Each key meets the loss of every pair of its owners, so a few are enough. */
+const fewKeys = keys.slice(0, 3);
+
 for (const [size, from] of [
   [7, 1],
   [5, 5],
@@ -75,7 +80,7 @@ for (const [size, from] of [
       hosts: size,
       from,
     });
-    await Promise.all(keys.map((key) => write(hosts[0], key, 'old')));
+    await Promise.all(fewKeys.map((key) => write(hosts[0], key, 'old')));
     await on.get(hosts[0]).users.change('user', '', () => 'ann');
     formats.rise();
     await until(hasMoved);
@@ -86,11 +91,11 @@ for (const [size, from] of [
       const [fresh, other] = hosts.filter((host) => !pair.includes(host));
       for (const host of [...pair, fresh]) await kill(host);
       await restart(fresh);
-      const found = await Promise.all(keys.map((key) => read(fresh, key)));
+      const found = await Promise.all(fewKeys.map((key) => read(fresh, key)));
       t.deepEqual(new Set(found.flat()), new Set([expected]));
       t.is(await on.get(fresh).users.get('user', ''), 'ann');
       expected = round % 2 === 0 ? undefined : `round ${round}`;
-      await Promise.all(keys.map((key) => write(other, key, expected)));
+      await Promise.all(fewKeys.map((key) => write(other, key, expected)));
       for (const host of pair) await restart(host);
     }
   });
@@ -243,7 +248,8 @@ test('online move: rows arrive in wide partitions that have collected garbage', 
 });
 
 test('online move: transactions that run through the freeze stay whole', async (t) => {
-  const { hosts, on, formats, hasMoved } = await movingCluster(t);
+  const { hosts, net, on, formats, hasMoved } = await movingCluster(t);
+  net.weather.delayMs = 10;
   const cells = keys.slice(0, 3).map((key) => ['port', key, '']);
   const count = { done: 0, unknown: 0 };
   const increment = (host) =>

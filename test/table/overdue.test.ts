@@ -1,6 +1,9 @@
 import test from 'ava';
+import { useVirtualTime } from '../fake/steady-time.ts';
 import { until } from '../until.ts';
 import { cluster } from './cluster.ts';
+
+useVirtualTime(test);
 
 const age = { collectAgeMs: 300, collectEveryMs: 50 };
 

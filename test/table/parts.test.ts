@@ -1,7 +1,5 @@
 import test from 'ava';
 import { coalesce } from '../../agent/base/coalesce.ts';
-import { systemClock } from '../../agent/runtime/system/clock.ts';
-import { systemTimers } from '../../agent/runtime/system/timers.ts';
 import { memoryKeyValue } from '../../agent/store/memory-key-value.ts';
 import { poller } from '../../agent/table/quorum/poll.ts';
 import { stampSource } from '../../agent/table/rows/rows.ts';
@@ -12,7 +10,10 @@ import { childrenOf, differences, leafOf, rootOf, xor } from '../../agent/table/
 import { ShoalError } from '../../proto/error.ts';
 import type { RowState } from '../../proto/message/row.ts';
 import { compareStamps, type Stamp } from '../../proto/stamp.ts';
+import { steadyClock, steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
 import { hostId } from './cluster.ts';
+
+useVirtualTime(test);
 
 const [a, b, c, d] = [hostId(0), hostId(1), hostId(2), hostId(3)];
 const lww = (wallMs: number, text: string | null): RowState => ({
@@ -133,7 +134,7 @@ test('stamps: they follow a clock that was hours ahead and is set right, and non
 });
 
 const world = (reachable: readonly string[]) => ({
-  ...{ self: a, timers: systemTimers, clock: systemClock },
+  ...{ self: a, timers: steadyTimers, clock: steadyClock },
   members: { isReachable: (host: string) => reachable.includes(host) },
 });
 const sets = [{ owners: [a, b, c], quorum: 2 }];
@@ -254,12 +255,12 @@ test('coalesce: who asks during a run shares the next one, which begins after al
   t.is(began.length, 1);
   ends[0]?.();
   await first;
-  await systemTimers.sleep(0);
+  await steadyTimers.sleep(0);
   t.is(began.length, 2);
   const late = run('k');
   ends[1]?.();
   t.deepEqual(new Set(await Promise.all(others)).size, 1);
-  await systemTimers.sleep(0);
+  await steadyTimers.sleep(0);
   t.is(began.length, 3);
   ends[2]?.();
   await late;

@@ -2,8 +2,10 @@ import test from 'ava';
 import type { Reply } from '../../agent/register/message.ts';
 import { poller } from '../../agent/table/quorum/poll.ts';
 import { patientRead } from '../../agent/table/registers/patient-read.ts';
-import { steadyClock, steadyTimers } from '../fake/steady-time.ts';
+import { steadyClock, steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
 import { accepted, ballot, host, majority } from '../register/make.ts';
+
+useVirtualTime(test);
 
 const world = {
   timers: steadyTimers,

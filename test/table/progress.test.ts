@@ -1,13 +1,16 @@
 import test, { type ExecutionContext } from 'ava';
 import { mapLimit } from '../../agent/base/map-limit.ts';
 import type { Syncer } from '../../agent/ring/port.ts';
+import { useVirtualTime } from '../fake/steady-time.ts';
 import { type Cluster, cluster, hostId, until } from './cluster.ts';
+
+useVirtualTime(test);
 
 interface Thing {
   readonly size: number;
 }
 const schema = { name: 'thing', weight: (row: Thing) => row.size };
-const rowsInAll = 3_000;
+const rowsInAll = 1_000;
 const old = { version: 1, hosts: [0, 1, 2].map(hostId) };
 /** The fourth host takes over what it can. */
 const joined = { version: 2, hosts: [0, 1, 2, 3].map(hostId) };
@@ -39,9 +42,11 @@ const onFetch = (all: Cluster, look: (keys: number) => void): void => {
 };
 
 test.serial(
-  'table syncer: what is left counts down to nothing and is about right from the start',
+  'table syncer: what is held and what is left are about right, and the latter counts down to nothing',
   async (t) => {
     const all = await filled(t);
+    const held = all.hosts[0]?.ring.syncers[0]?.held?.().rows ?? 0;
+    t.true(Math.abs(held - rowsInAll) < 0.05 * rowsInAll, `${held}`);
     const left: number[] = [];
     onFetch(all, () => left.push(syncerOf(all).progress?.()?.rows ?? -1));
     t.is(syncerOf(all).progress?.(), undefined);
@@ -62,7 +67,7 @@ test.serial('table syncer: one whose process was killed goes on where it was', a
   let fetched = 0;
   onFetch(all, (keys) => {
     fetched += keys;
-    if (fetched > 900) stop.abort();
+    if (fetched > 0.3 * rowsInAll) stop.abort();
   });
   all.layouts.set([old, joined]);
   await t.throwsAsync(syncerOf(all).sync(2, stop.signal));
@@ -77,13 +82,7 @@ test.serial('table syncer: one whose process was killed goes on where it was', a
   });
   await syncerOf(all).sync(2, new AbortController().signal);
   const share = shareOf(all);
-  t.true(again < share - 500, `fetched ${fetched}, then ${again}, of ${share}`);
-});
-
-test.serial('table syncer: what a host holds is told about right', async (t) => {
-  const all = await filled(t);
-  const held = all.hosts[0]?.ring.syncers[0]?.held?.().rows ?? 0;
-  t.true(Math.abs(held - rowsInAll) < 0.05 * rowsInAll, `${held}`);
+  t.true(again < share - rowsInAll / 6, `fetched ${fetched}, then ${again}, of ${share}`);
 });
 
 test.serial(

@@ -1,7 +1,9 @@
 import test from 'ava';
 import type { HostId } from '../../proto/ids.ts';
-import { steadyTimers } from '../fake/steady-time.ts';
+import { steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
 import { cluster, hostId, type TestHost, until } from './cluster.ts';
+
+useVirtualTime(test);
 
 interface Thing {
   readonly size: number;

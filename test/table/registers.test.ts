@@ -1,7 +1,9 @@
 import test from 'ava';
-import { steadyClock, steadyTimers } from '../fake/steady-time.ts';
+import { steadyClock, steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
 import { type Cluster, cluster, until } from './cluster.ts';
 import { isShoalError } from './weather.ts';
+
+useVirtualTime(test);
 
 interface Counter {
   readonly count: number;
@@ -136,7 +138,7 @@ test('registers: a host far from the one that runs the changes loses two rounds 
   net.hold = (from, to, body) => {
     const [operation] = (body as { operations: { do: string }[] }).operations;
     if (from === farId && operation?.do === 'change') asked++;
-    return from === farId || to === farId ? steadyTimers.sleep(20) : undefined;
+    return steadyTimers.sleep(from === farId || to === farId ? 20 : 2);
   };
   let [isOver, near] = [false, 0];
   const others = [0, 1, 2, 3, 4, 5].map(async (index) => {

@@ -2,7 +2,10 @@ import test from 'ava';
 import { sub } from '../../agent/store/namespace.ts';
 import { rowsPrefix } from '../../agent/table/storage/keys.ts';
 import type { HostId } from '../../proto/ids.ts';
+import { useVirtualTime } from '../fake/steady-time.ts';
 import { cluster, type TestHost, until } from './cluster.ts';
+
+useVirtualTime(test);
 
 interface Thing {
   readonly size: number;

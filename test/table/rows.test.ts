@@ -1,8 +1,10 @@
 import test from 'ava';
 import { ShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
-import { steadyClock, steadyTimers } from '../fake/steady-time.ts';
+import { steadyClock, steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
 import { cluster, until } from './cluster.ts';
+
+useVirtualTime(test);
 
 interface Thing {
   readonly size: number;

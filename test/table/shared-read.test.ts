@@ -1,6 +1,9 @@
 import test from 'ava';
 import { sharedReads } from '../../agent/table/registers/shared-read.ts';
+import { useVirtualTime } from '../fake/steady-time.ts';
 import { cluster } from './cluster.ts';
+
+useVirtualTime(test);
 
 interface Counter {
   readonly count: number;

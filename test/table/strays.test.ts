@@ -6,9 +6,11 @@ import { raiseCutoff, readCutoff } from '../../agent/table/gc/cutoff.ts';
 import { listRanges, openRangeIndex } from '../../agent/table/split/range-index.ts';
 import { encodeSortKey, placeFinder, rowKey } from '../../agent/table/storage/keys.ts';
 import { dropRows, readRow, writeRow } from '../../agent/table/storage/row-store.ts';
-import { steadyTimers } from '../fake/steady-time.ts';
+import { steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
 import { cluster, hostId, until } from './cluster.ts';
 import { layouts, testRing } from './network.ts';
+
+useVirtualTime(test);
 
 const never = new AbortController().signal;
 const [first, second] = [[0], [1, 2]].map((indices) => indices.map(hostId));

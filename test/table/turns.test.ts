@@ -1,10 +1,11 @@
 import test from 'ava';
-import { systemClock } from '../../agent/runtime/system/clock.ts';
-import { systemTimers } from '../../agent/runtime/system/timers.ts';
 import { turnHeldMsMin } from '../../agent/table/limits.ts';
 import { heldTurns } from '../../agent/table/registers/turns.ts';
 import type { HostId } from '../../proto/ids.ts';
+import { steadyClock, steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
 import { until } from './cluster.ts';
+
+useVirtualTime(test);
 
 const [a, b] = ['a', 'b'] as [HostId, HostId];
 
@@ -84,7 +85,7 @@ test('turns: a host that takes longer to come back is waited for longer', async 
 });
 
 test('turns: work that fails passes the turn on', async (t) => {
-  const turns = heldTurns({ timers: systemTimers, clock: systemClock });
+  const turns = heldTurns({ timers: steadyTimers, clock: steadyClock });
   const failed = turns.run('row', { host: a, keeps: true }, async () => {
     throw new Error('no quorum');
   });

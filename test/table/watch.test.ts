@@ -2,7 +2,10 @@
 import test from 'ava';
 import { sub } from '../../agent/store/namespace.ts';
 import { listGroups } from '../../agent/table/storage/row-store.ts';
+import { useVirtualTime } from '../fake/steady-time.ts';
 import { cluster, until } from './cluster.ts';
+
+useVirtualTime(test);
 
 const open = async (...args: Parameters<typeof cluster>) => {
   const all = await cluster(...args);

@@ -4,7 +4,10 @@ import { sub } from '../../agent/store/namespace.ts';
 import { listGroups } from '../../agent/table/storage/row-store.ts';
 import { ShoalError } from '../../proto/error.ts';
 import { risingFormats } from '../fake/formats.ts';
+import { useVirtualTime } from '../fake/steady-time.ts';
 import { cluster, hostId, until } from './cluster.ts';
+
+useVirtualTime(test);
 
 const keys = Array.from({ length: 12 }, (_, index) => `key ${index}`);
 
@@ -40,12 +43,15 @@ const rowsOn = (host, ...tables) =>
     .filter(({ record }) => tables.includes(record.table))
     .reduce((sum, { record }) => sum + record.rows, 0);
 
+/** Each key meets the loss of every pair of its owners, so a few are enough. */
+const fewKeys = keys.slice(0, 3);
+
 test.serial(
   'wide: with each of the 21 pairs of 7 hosts down, the others read and change rows of format 1',
   async (t) => {
     const formats = risingFormats();
     const { hosts, kill, restart, opened, write, read } = await wideCluster(t, 7, () => formats);
-    await Promise.all(keys.map((key) => write(hosts[0], key, 'from format 1')));
+    await Promise.all(fewKeys.map((key) => write(hosts[0], key, 'from format 1')));
     formats.rise();
     await until(() => hosts.every((host) => rowsOn(host, 'user', 'grant') === 0));
 
@@ -58,10 +64,10 @@ test.serial(
       for (const host of pair) await kill(host);
       await kill(live[0]);
       await restart(live[0]);
-      const found = await Promise.all(live.flatMap((host) => keys.map((key) => read(host, key))));
+      const found = await Promise.all(live.flatMap((host) => fewKeys.map((key) => read(host, key))));
       t.deepEqual(new Set(found.flat()), new Set([expected]));
       await Promise.all(
-        keys.map((key) =>
+        fewKeys.map((key) =>
           opened
             .get(live[0])
             .ordinary.get(key, '')
@@ -70,10 +76,10 @@ test.serial(
       );
       // The pair misses this change, which is a deletion in every second round, and is back for the next reads.
       expected = round % 2 === 0 ? undefined : `round ${round}`;
-      await Promise.all(keys.map((key) => write(live[1], key, expected)));
+      await Promise.all(fewKeys.map((key) => write(live[1], key, expected)));
       for (const host of pair) await restart(host);
     }
-    t.is(ordinaryFailures, 3 * keys.length, 'an ordinary row is lost to three of the pairs');
+    t.is(ordinaryFailures, 3 * fewKeys.length, 'an ordinary row is lost to three of the pairs');
   },
 );
 

@@ -1,14 +1,19 @@
 import { randomBytes } from 'node:crypto';
 import test from 'ava';
 import { isKeptAs } from '../../../agent/chunk/content/kept-as.ts';
+import { stripeBytesMin } from '../../../agent/chunk/limits.ts';
 import { codeOf } from '../../../agent/chunk/stripe/name.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import { MiB } from '../../../proto/units.ts';
-import { collect, pieces } from '../../conform/content.ts';
+import { collect, pieces, sparseBytes } from '../../conform/content.ts';
+import { useVirtualTime } from '../../fake/steady-time.ts';
 import { until } from '../../until.ts';
 import { startCluster, type TestCluster } from '../cluster.ts';
 
+useVirtualTime(test);
+
 const code = { data: 4, parity: 2 };
+const oneStripe = 2 * stripeBytesMin;
 const upload = async (cluster: TestCluster, size: number, user = 'u', by = 0) => {
   const bytes = randomBytes(size);
   const { content } = await cluster
@@ -75,7 +80,7 @@ test('stripes: with any two hosts down every byte is read, with three nothing wr
 test('stripes: a write with one host down stands, and the host is told what it missed', async (t) => {
   await using cluster = await startCluster(6);
   cluster.setDown(4, true);
-  const { bytes, content } = await upload(cluster, 4 * MiB);
+  const { bytes, content } = await upload(cluster, oneStripe);
   cluster.setDown(4, false);
   await until('it has rebuilt its own', each(cluster, 1));
   for (const index of [0, 1]) cluster.setDown(index, true);
@@ -86,14 +91,14 @@ test('stripes: a write with two hosts down is refused, and leaves no reference',
   await using cluster = await startCluster(6, { settings: { collectGraceMs: 50, collectEveryMs: 100 } });
   cluster.setDown(4, true);
   cluster.setDown(5, true);
-  await t.throwsAsync(upload(cluster, 4 * MiB), { code: 'QUORUM_MISSED' });
+  await t.throwsAsync(upload(cluster, oneStripe), { code: 'QUORUM_MISSED' });
   t.deepEqual(await cluster.tables.usedBy('u'), []);
   await until('what was stored is collected', each(cluster, 0));
 });
 
 test('stripes: the scrub finds a damaged fragment, and it is rebuilt from others', async (t) => {
   await using cluster = await startCluster(6);
-  await upload(cluster, 4 * MiB);
+  await upload(cluster, oneStripe);
   await until('all have their fragments', each(cluster, 1));
   const host = cluster.host(2);
   const [name = ''] = await host.fragments();
@@ -107,7 +112,7 @@ test('stripes: the scrub finds a damaged fragment, and it is rebuilt from others
 
 test('stripes: a damaged fragment is never served, and a reader has it mended', async (t) => {
   await using cluster = await startCluster(6);
-  const { bytes, content } = await upload(cluster, 4 * MiB);
+  const { bytes, content } = await upload(cluster, oneStripe);
   await until('all have their fragments', each(cluster, 1));
   for (const index of [1, 2]) {
     const host = cluster.host(index);
@@ -125,7 +130,8 @@ test('stripes: a damaged fragment is never served, and a reader has it mended', 
 
 test('stripes: a host that lost its disk gets all its fragments back', async (t) => {
   await using cluster = await startCluster(6);
-  const { bytes, content } = await upload(cluster, 20 * MiB);
+  const { bytes, content } = await upload(cluster, 4 * MiB);
+  for (const user of 'abcd') await upload(cluster, oneStripe, user);
   await until('all have their fragments', each(cluster, 5));
   const before = await cluster.host(1).fragments();
   await cluster.host(1).restartEmpty();
@@ -137,8 +143,8 @@ test('stripes: a host that lost its disk gets all its fragments back', async (t)
 
 test('stripes: a released content goes from all hosts, one with another user stays', async (t) => {
   await using cluster = await startCluster(6, { settings: { collectGraceMs: 50, collectEveryMs: 100 } });
-  const { content } = await upload(cluster, 4 * MiB);
-  const { bytes, content: kept } = await upload(cluster, 4 * MiB, 'kept');
+  const { content } = await upload(cluster, oneStripe);
+  const { bytes, content: kept } = await upload(cluster, oneStripe, 'kept');
   await until('all have both', each(cluster, 2));
   await cluster.host(3).chunks.content.retain(kept, 'copy');
   await cluster.host(0).chunks.content.release(content, 'u');
@@ -154,7 +160,7 @@ test('stripes: the same bytes as copies and as a stripe are two things, and each
     owners: 6,
     settings: { collectGraceMs: 50, collectEveryMs: 100 },
   });
-  const bytes = randomBytes(MiB);
+  const bytes = randomBytes(oneStripe);
   const options = { bytesMax: MiB, digests: [] };
   const write = cluster.host(0).chunks.content.write;
   const copy = await write(pieces(bytes), { ...options, user: 'copies' });
@@ -170,7 +176,8 @@ test('stripes: the same bytes as copies and as a stripe are two things, and each
 
 test('stripes: a new layout gets its fragments before the old one goes, and what is left over is dropped', async (t) => {
   await using cluster = await startCluster(7, { owners: 6 });
-  const { bytes, content } = await upload(cluster, 8 * MiB);
+  const { bytes, content } = await upload(cluster, oneStripe);
+  await upload(cluster, oneStripe, 'other');
   await until('the six have theirs', async () => (await counts(cluster)).join() === '2,2,2,2,2,2,0');
   const all = ids(cluster);
   // The new host comes first in the order, so everyone moves by one place and the last goes out.
@@ -196,7 +203,7 @@ test('stripes: a new layout gets its fragments before the old one goes, and what
 
 test('stripes: where those who should hold it have lost it, whoever held it before is asked', async (t) => {
   await using cluster = await startCluster(4, { owners: 2 });
-  const bytes = randomBytes(MiB);
+  const bytes = randomBytes(oneStripe);
   const options = { user: 'u', bytesMax: 100 * MiB, digests: [], code: { data: 2, parity: 1 } };
   const { content } = await cluster.host(0).chunks.content.write(pieces(bytes), options);
   t.deepEqual(await counts(cluster), [2, 1, 0, 0]);
@@ -210,7 +217,7 @@ test('stripes: an owner from before that alone answers has its share of the new 
   await using cluster = await startCluster(3, { owners: 2 });
   const [a, b, c] = ids(cluster) as [HostId, HostId, HostId];
   const options = { user: 'u', bytesMax: 100 * MiB, digests: [], code: { data: 2, parity: 1 } };
-  await cluster.host(0).chunks.content.write(pieces(randomBytes(MiB)), options);
+  await cluster.host(0).chunks.content.write(pieces(randomBytes(oneStripe)), options);
   t.deepEqual(await counts(cluster), [2, 1, 0], 'a has the first and the last, b the middle one');
   cluster.setDown(1, true);
   // Now a is the second in the order: the middle one is its own.
@@ -225,7 +232,7 @@ test('stripes: an owner from before that alone answers has its share of the new 
 
 test('stripes: fewer hosts than fragments hold several each, and one may go', async (t) => {
   await using cluster = await startCluster(3);
-  const { bytes, content } = await upload(cluster, 4 * MiB);
+  const { bytes, content } = await upload(cluster, oneStripe);
   await until('two each', each(cluster, 2));
   // Looked at when the layout changes, as it does when a host goes for good.
   cluster.setLayout([{ version: 2, hosts: ids(cluster) }]);
@@ -240,7 +247,7 @@ test('stripes: a content moves between copies and fragments as it lies, and back
   await using cluster = await startCluster(6, { settings: { collectGraceMs: 50, collectEveryMs: 100 } });
   const { content: store } = cluster.host(0).chunks;
   const { signal } = new AbortController();
-  const bytes = Buffer.concat([randomBytes(5 * MiB), Buffer.alloc(MiB)]);
+  const bytes = Buffer.concat([sparseBytes(4 * MiB), randomBytes(oneStripe)]);
   const { content } = await store.write(pieces(bytes), { user: 'old', bytesMax: 100 * MiB, digests: [] });
   const moved = await store.rekeep(content, 'new', code, signal);
   if (moved.kind !== 'chunks' || content.kind !== 'chunks') return t.fail('it is inline');
@@ -267,7 +274,7 @@ test('stripes: a move that finds no quorum leaves the old content, and gives bac
     settings: { collectGraceMs: 50, collectEveryMs: 100 },
   });
   const { content: store } = cluster.host(0).chunks;
-  const bytes = randomBytes(5 * MiB);
+  const bytes = sparseBytes(5 * MiB);
   const { content } = await store.write(pieces(bytes), { user: 'old', bytesMax: 100 * MiB, digests: [] });
   for (const index of [4, 5]) cluster.setDown(index, true);
   await t.throwsAsync(store.rekeep(content, 'new', code, new AbortController().signal), {
