@@ -20,13 +20,9 @@ import {
 } from '../proto/restore.ts';
 import { makeFolder } from './base/durable-path.ts';
 import { isLoopback } from './cluster/settings/address.ts';
-import { haltHost } from './compose/halt.ts';
-import { type ClusterHost, initHost } from './compose/host.ts';
+import type { ClusterHost } from './compose/host.ts';
 import type { HostOptions } from './compose/host-config.ts';
-import { joinHost, readTokenFile } from './compose/join-host.ts';
 import { defaultAddress } from './compose/own-address.ts';
-import { runAgent } from './compose/run-agent.ts';
-import { checkConfigFile } from './compose/settings.ts';
 import { caFileOf } from './http/tls/cluster-certificate.ts';
 import type { LogLevel } from './runtime/system/log.ts';
 import { systemRuntime } from './runtime/system/runtime.ts';
@@ -86,7 +82,7 @@ const createDirectory = (): Promise<unknown> =>
 const readToken = async (): Promise<string> => {
   const [token, file] = [positionals[1], values['token-file']];
   if (token && !file) return token;
-  if (file && !token) return readTokenFile(file);
+  if (file && !token) return (await import('./compose/join-host.ts')).readTokenFile(file);
   throw new ShoalError(
     'BAD_REQUEST',
     'Give either a token or --token-file. `shoal invite` prints a token on any host of the cluster.',
@@ -122,6 +118,7 @@ const restore = async (request: RestoreRequest, address: string): Promise<void> 
   say({ ...host, report }, `${reportText(report)}\n${files}\n${nextStep()}`);
 };
 
+/** Each imports its own code, because loading the whole agent takes seconds. */
 const commands: Readonly<Record<string, () => Promise<void>>> = {
   async init() {
     const { cluster = 'shoal', address = defaultAddress(values['storage-address']) } = values;
@@ -130,6 +127,7 @@ const commands: Readonly<Record<string, () => Promise<void>>> = {
     await createDirectory();
     const request = process.env[restoreVariable];
     if (request) return restore(JSON.parse(request), address);
+    const { initHost } = await import('./compose/host.ts');
     const { host, credentials } = await initHost({ runtime: quiet }, { ...options(), address }, cluster);
     say(
       host,
@@ -143,6 +141,7 @@ const commands: Readonly<Record<string, () => Promise<void>>> = {
       if (wait) warn(`Retrying: ${message}`);
     };
     await createDirectory();
+    const { joinHost } = await import('./compose/join-host.ts');
     const host = await joinHost({ runtime: quiet }, token, { ...options(), seeds, bootstrap, wait, onRetry });
     say(host, `Joined the cluster as host ${host.name} at ${host.httpsUrl}\n${caLine()}\n${nextStep()}`);
   },
@@ -151,21 +150,25 @@ const commands: Readonly<Record<string, () => Promise<void>>> = {
     if (!(await runDoctor(quiet, options(), values.output === 'json' ? 'json' : 'table')))
       process.exitCode = 1;
   },
-  run() {
+  async run() {
+    const { runAgent } = await import('./compose/run-agent.ts');
     giveBackSpareHeap(runtime.timers);
     return runAgent({ runtime }, directory());
   },
   async 'check-config'() {
+    const { checkConfigFile } = await import('./compose/settings.ts');
     for (const file of positionals.slice(1)) {
       checkConfigFile(file);
       process.stdout.write(`${file} is valid.\n`);
     }
   },
-  halt: () =>
-    haltHost({ runtime: quiet }, directory(), {
+  async halt() {
+    const { haltHost } = await import('./compose/halt.ts');
+    await haltHost({ runtime: quiet }, directory(), {
       graceMs: Number(values.grace) * 1_000,
       isForced: values.kill,
-    }),
+    });
+  },
 };
 
 try {

@@ -13,7 +13,9 @@ const runHere = async () => {
   module.enableCompileCache(process.env.NODE_COMPILE_CACHE);
   // A checkout runs its sources. A package has only the build.
   const source = new URL('./main.ts', import.meta.url);
-  await import(existsSync(source) ? source : new URL('../dist/cli/main.js', import.meta.url));
+  const main = existsSync(source) ? source : new URL('../dist/cli/main.js', import.meta.url);
+  await import(new URL('./bundled.js', main));
+  await import(main);
 };
 
 const runInOwnNode = () => {

@@ -1,4 +1,5 @@
-// Preloaded by agents: resolves the libraries that the build has bundled (packaging/bundle-libraries.ts) to their bundles.
+// Preloaded by agents and the CLI, to start sooner. Resolves the libraries that the build has bundled
+// (packaging/bundle-libraries.ts) to their bundles, and each other file only once.
 import { existsSync, readFileSync } from 'node:fs';
 import { registerHooks } from 'node:module';
 import { isDeepStrictEqual } from 'node:util';
@@ -13,10 +14,19 @@ const bundle = index && readJson(index);
 const { dependencies } = readJson(new URL('../package.json', import.meta.url));
 
 // If the bundles are missing or outdated, the libraries load from node_modules.
-if (bundle && isDeepStrictEqual(bundle.dependencies, dependencies))
-  registerHooks({
-    resolve: (specifier, context, nextResolve) =>
-      bundle.specifiers.includes(specifier)
-        ? { url: new URL(`${specifier}.js`, index).href, format: 'module', shortCircuit: true }
-        : nextResolve(specifier, context),
-  });
+const bundled = bundle && isDeepStrictEqual(bundle.dependencies, dependencies) ? bundle.specifiers : [];
+
+// For every import of a file, Node would stat it and parse a part of its package.json again.
+const formats = new Map();
+
+registerHooks({
+  resolve(specifier, context, nextResolve) {
+    if (bundled.includes(specifier))
+      return { url: new URL(`${specifier}.js`, index).href, format: 'module', shortCircuit: true };
+    const url = specifier.startsWith('.') && URL.parse(specifier, context.parentURL)?.href;
+    if (formats.has(url)) return { url, format: formats.get(url), shortCircuit: true };
+    const resolved = nextResolve(specifier, context);
+    if (resolved.url === url && resolved.format?.startsWith('module')) formats.set(url, resolved.format);
+    return resolved;
+  },
+});

@@ -1,7 +1,6 @@
 /** Stops the guests and disk processes of a stopped agent, and removes the networks. The next agent restores them. */
 import { join } from 'node:path';
 import { ShoalError } from '../../proto/error.ts';
-import { startAgent } from '../compose.ts';
 import { haltMachines, hasNbdDisks } from '../compute/host/halt-machines.ts';
 import { endDiskProcesses } from '../disk/process/run-directory.ts';
 import { findMachineProcess } from '../hypervisor/machine-process.ts';
@@ -40,6 +39,7 @@ const needsDisks = async (hypervisor: Hypervisor, directory: string): Promise<bo
 
 /** A guest needs its replicated disks to shut down, and they need an agent before long. So one runs for that time. */
 const haltWithAgent = async (world: World, directory: string, graceMs: number): Promise<void> => {
+  const { startAgent } = await import('../compose.ts');
   const agent = await startAgent(world, directory, { isHalting: true });
   await agent.haltGuests(graceMs).finally(agent.stop);
 };
