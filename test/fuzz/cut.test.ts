@@ -1,54 +1,14 @@
 /** Messages cut at every byte, sent twice, sent back: two real hosts, one of which says what the test wants. */
 import { connect as tlsConnect } from 'node:tls';
-import { noise } from '@chainsafe/libp2p-noise';
-import { yamux } from '@chainsafe/libp2p-yamux';
-import type { Connection, Stream } from '@libp2p/interface';
-import { tcp } from '@libp2p/tcp';
-import { multiaddr } from '@multiformats/multiaddr';
-import test, { type ExecutionContext } from 'ava';
-import { createLibp2p } from 'libp2p';
+import test from 'ava';
 import { certificateOf } from '../../agent/peer/bulk/certificate.ts';
-import { type HostKey, newHostKey, openHostKey } from '../../agent/peer/host-key.ts';
+import { newHostKey } from '../../agent/peer/host-key.ts';
 import { parseInvite } from '../../agent/peer/join/invite.ts';
 import { joinProtocol } from '../../agent/peer/join/join.ts';
 import { codec } from '../../proto/codec.ts';
 import { decodeFrame, encodeFrame, frameKind } from '../../proto/message/peer-frame.ts';
-import { startPair, type TestHost } from '../peer/cluster.ts';
 import { until } from '../until.ts';
-
-const dial = async (t: ExecutionContext, key: HostKey, host: TestHost): Promise<Connection> => {
-  const node = await createLibp2p({
-    privateKey: key.libp2pKey,
-    addresses: { listen: [] },
-    transports: [tcp()],
-    streamMuxers: [yamux()],
-    connectionEncrypters: [noise()],
-    connectionMonitor: { enabled: false },
-  });
-  t.teardown(() => node.stop());
-  const [address] = host.peer.addresses().peer;
-  return node.dial(multiaddr(`${address}/p2p/${host.peer.self}`));
-};
-const takeOver = async (t: ExecutionContext) => {
-  const [a, b] = await startPair(t);
-  const key = await openHostKey(a.directory);
-  await a.peer.stop();
-  return { b, key };
-};
-const framed = (bytes: Uint8Array): Uint8Array => {
-  const head = Buffer.alloc(4);
-  head.writeUInt32BE(bytes.length);
-  return Buffer.concat([head, bytes]);
-};
-const closed = (stream: Stream): Promise<void> =>
-  new Promise((resolve) => {
-    if (stream.status !== 'open' || stream.remoteWriteStatus === 'closed') resolve();
-    stream.addEventListener('close', () => resolve());
-    stream.addEventListener('remoteCloseWrite', () => resolve());
-  });
-const rpcProtocol = (host: TestHost): string => `/shoal/${host.peer.cluster.clusterId}/rpc/1`;
-/** The members only: the version also grows when a new host becomes a voter, a few seconds after it joined. */
-const rosterOf = (host: TestHost): string => JSON.stringify(host.peer.roster.list());
+import { closed, dial, framed, rosterOf, rpcProtocol, settledPair, takeOver } from './pair.ts';
 
 test('cut: a frame that ends at any of its bytes is no frame', async (t) => {
   t.timeout(600_000);
@@ -129,7 +89,7 @@ test("reflection: a host's own requests, sent back to it, come from who sends th
 
 test('cut: a join that ends at any byte of its first message lets nobody in', async (t) => {
   t.timeout(600_000);
-  const [a] = await startPair(t);
+  const [a] = await settledPair(t);
   const invite = parseInvite(a.peer.invites.issue().token);
   const roster = rosterOf(a);
   const hello = { body: invite.body, signature: invite.signature, name: 'host-9', nonce: 'A'.repeat(43) };

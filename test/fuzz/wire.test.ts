@@ -8,10 +8,10 @@ import { connect as tlsConnect } from 'node:tls';
 import { RPC } from '@chainsafe/libp2p-gossipsub/message';
 import { noise } from '@chainsafe/libp2p-noise';
 import { yamux } from '@chainsafe/libp2p-yamux';
-import type { Connection, Stream } from '@libp2p/interface';
+import type { Stream } from '@libp2p/interface';
 import { tcp } from '@libp2p/tcp';
 import { multiaddr } from '@multiformats/multiaddr';
-import test, { type ExecutionContext } from 'ava';
+import test from 'ava';
 import { createLibp2p } from 'libp2p';
 import { certificateOf } from '../../agent/peer/bulk/certificate.ts';
 import { type HostKey, newHostKey, openHostKey } from '../../agent/peer/host-key.ts';
@@ -24,45 +24,9 @@ import { startPair, type TestHost } from '../peer/cluster.ts';
 import { prng } from '../sim/prng.ts';
 import { until } from '../until.ts';
 import { mutateBytes } from './mutate-bytes.ts';
+import { closed, dial, framed, rosterOf, rpcProtocol, settledPair, takeOver } from './pair.ts';
 
-/** A bare libp2p node with this key, connected to the host: it speaks whatever the test makes it say. */
-const dial = async (t: ExecutionContext, key: HostKey, host: TestHost): Promise<Connection> => {
-  const node = await createLibp2p({
-    privateKey: key.libp2pKey,
-    addresses: { listen: [] },
-    transports: [tcp()],
-    streamMuxers: [yamux()],
-    connectionEncrypters: [noise()],
-    connectionMonitor: { enabled: false },
-  });
-  t.teardown(() => node.stop());
-  const [address] = host.peer.addresses().peer;
-  return node.dial(multiaddr(`${address}/p2p/${host.peer.self}`));
-};
-
-/** A host of the cluster whose agent is gone: its key is at hand. */
-const takeOver = async (t: ExecutionContext) => {
-  const [a, b] = await startPair(t);
-  const key = await openHostKey(a.directory);
-  await a.peer.stop();
-  return { a, b, key };
-};
-
-const rpcProtocol = (host: TestHost): string => `/shoal/${host.peer.cluster.clusterId}/rpc/1`;
-const framed = (bytes: Uint8Array): Uint8Array => {
-  const head = Buffer.alloc(4);
-  head.writeUInt32BE(bytes.length);
-  return Buffer.concat([head, bytes]);
-};
-const closed = (stream: Stream): Promise<void> =>
-  new Promise((resolve) => {
-    if (stream.status !== 'open' || stream.remoteWriteStatus === 'closed') resolve();
-    stream.addEventListener('close', () => resolve());
-    stream.addEventListener('remoteCloseWrite', () => resolve());
-  });
 const has = (host: TestHost, message: string): boolean => host.lines.some((line) => line.message === message);
-/** The members only: the version also grows when a new host becomes a voter, a few seconds after it joined. */
-const rosterOf = (host: TestHost): string => JSON.stringify(host.peer.roster.list());
 
 test('replay: the bytes of a whole connection, sent again, open nothing', async (t) => {
   const [a, b] = await startPair(t);
@@ -116,7 +80,7 @@ test('replay: the bytes of a whole connection, sent again, open nothing', async 
 const joinMessages = codec<unknown>('join message');
 
 test('reflection: a proof that is sent back, and one that was recorded, let nobody in', async (t) => {
-  const [a] = await startPair(t);
+  const [a] = await settledPair(t);
   const invite = parseInvite(a.peer.invites.issue().token);
   const roster = rosterOf(a);
   const hello = {
