@@ -53,8 +53,10 @@ test('dev kill: a disk process outlives its agent, but not a power cut', async (
   t.teardown(() => rm(dataDir, { recursive: true, force: true }));
   await mkdir(join(dataDir, 'disk-run'));
   const start = async (pidFile, ...words) => {
-    const child = spawn('sh', ['-c', 'while read -r line; do echo "$line"; done', ...words]);
+    const child = spawn('sh', ['-c', 'echo; while read -r line; do echo "$line"; done', ...words]);
     t.teardown(() => child.kill());
+    // A new process has no command line for a moment.
+    await once(child.stdout, 'data');
     await writeFile(join(dataDir, pidFile), String(child.pid));
     return { child, signal: once(child, 'exit').then(([, signal]) => signal) };
   };
