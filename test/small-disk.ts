@@ -24,7 +24,7 @@ const mountDisk = async (mebibytes: number) => {
     turnReadOnly: () => mount('-o', 'remount,ro', path),
     /** To the last byte, with a file of its own. */
     async fill() {
-      const piece = new Uint8Array(4096);
+      const piece = new Uint8Array(2 ** 20);
       for (;;)
         try {
           await writeFile(filling, piece, { flag: 'a' });
