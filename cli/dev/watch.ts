@@ -60,7 +60,7 @@ const ask = async <Answer>(
 };
 
 /** null: it is no host yet, or its settings are damaged, of which its agent tells. */
-const hostIdOf = (dataDir: string): string | null => {
+export const hostIdOf = (dataDir: string): string | null => {
   try {
     return (JSON.parse(readFileSync(join(dataDir, 'config.json'), 'utf8')) as { hostId: string }).hostId;
   } catch {

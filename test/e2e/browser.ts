@@ -6,7 +6,7 @@ import anyTest from 'ava';
 import { chromium, type Page } from 'playwright-core';
 import { parse } from 'yaml';
 import { lacking, skipIf } from '../skip.ts';
-import { patienceMs, startCloud } from './cloud.ts';
+import { patienceMs, startCloud, type TestCloud } from './cloud.ts';
 import { click, fill } from './steps.ts';
 
 const quiet = [
@@ -24,8 +24,7 @@ export const phone = { width: 375, height: 667 };
 /** Of every user that the tests create. */
 export const password = 'correct horse';
 
-const openPanels = async (hosts: number) => {
-  const cloud = await startCloud(hosts);
+const openPanels = async (cloud: TestCloud) => {
   const adminPassword = parse(await readFile(join(cloud.directory, 'clouds.yaml'), 'utf8')).clouds.shoal.auth
     .password;
   const origins = (await cloud.hosts()).map(({ apiUrl }) => apiUrl);
@@ -74,26 +73,27 @@ const openPanels = async (hosts: number) => {
       }
       return pages.get(user);
     },
-    async stop() {
-      await browser.close();
-      await cloud.stop();
-    },
+    close: () => browser.close(),
   };
 };
 
-/** One cluster and one browser for a test file. Its tests run in order, and fail on any unseen error. */
-export const panelSuite = ({ hosts, missing = undefined, hasFakeHypervisor = false }) => {
+/**
+ * One browser for a test file, on the given `cloud` or on a new one with `hosts`. Its tests run in order, and fail on any
+ * unseen error.
+ */
+export const panelSuite = ({ hosts, cloud, missing = undefined, hasFakeHypervisor = false }) => {
   const skipped = lacking('chromium') || missing;
   const panels = {};
   anyTest.before(async (t) => {
     t.timeout(600_000);
     if (hasFakeHypervisor)
       process.env.NODE_OPTIONS = `${process.env.NODE_OPTIONS ?? ''} --import=${import.meta.resolve('../bench/fake-compute.ts')}`;
-    if (!skipped) Object.assign(panels, await openPanels(hosts));
+    if (!skipped) Object.assign(panels, await openPanels(cloud ?? (await startCloud(hosts))));
   });
   anyTest.after.always(async (t) => {
     t.timeout(600_000);
-    await panels.stop?.();
+    await panels.close?.();
+    if (!cloud) await panels.cloud?.stop();
   });
   const test = (title, run) =>
     skipIf(anyTest.serial, skipped)(title, async (t) => {

@@ -6,6 +6,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import { pidOf } from '../../cli/dev/agent-process.ts';
+import { hostNamed, openRehearsal } from '../../cli/dev/rehearsal.ts';
+import { hostIdOf } from '../../cli/dev/watch.ts';
+import { connectLocal } from '../../cli/operator.ts';
 import { systemPackages } from '../../cli/system-packages.ts';
 import { steadyClock } from '../fake/steady-time.ts';
 import { takePorts } from '../ports.ts';
@@ -59,14 +63,15 @@ export interface TestCloud {
   shoalOk(...args: string[]): Promise<string>;
   openstack(cloud: string, ...args: string[]): Promise<string>;
   swift(cloud: string, ...args: string[]): Promise<string>;
+  /** What `shoal dev status` prints. */
   hosts(): Promise<HostRow[]>;
-  host(name: string): Promise<HostRow>;
+  host(name: string): Promise<Omit<HostRow, 'state'>>;
   token(name: string): Promise<{ readonly token: string; readonly storageUrl: string }>;
   health(): Promise<{ readonly status: string; readonly findings: readonly string[] }>;
   stop(): Promise<void>;
 }
 
-const must = (what: string, ran: Ran): string => {
+export const must = (what: string, ran: Ran): string => {
   if (ran.status !== 0) throw new Error(`${what} ended with ${ran.status}: ${ran.err || ran.out}`);
   return ran.out;
 };
@@ -94,9 +99,8 @@ export const startCloud = async (hosts: number): Promise<TestCloud> => {
     },
     hosts: rows,
     async host(name) {
-      const found = (await rows()).find((row) => row.name === name);
-      if (!found) throw new Error(`no host ${name}`);
-      return found;
+      const host = hostNamed(openRehearsal(directory), name);
+      return { ...host, hostId: hostIdOf(host.dataDir), pid: pidOf(host) };
     },
     async token(name) {
       const { parse } = await import('yaml');
@@ -130,14 +134,11 @@ export const startCloud = async (hosts: number): Promise<TestCloud> => {
       };
     },
     async health() {
-      const answer = await shoal(
-        'health',
-        '--output',
-        'json',
-        '--cloud',
-        (await rows()).find((row) => row.pid !== null)?.name ?? 'shoal',
-      );
-      return answer.status === 0 ? JSON.parse(answer.out) : { status: 'red', findings: [answer.err] };
+      try {
+        return (await (await connectLocal(directory)).call('GET /health')).health;
+      } catch (error) {
+        return { status: 'red', findings: [error.message] };
+      }
     },
     async stop() {
       must('dev down', await shoal('dev', 'down'));
@@ -181,6 +182,7 @@ export const eventually = async (
     }
     if (askedMs > maxMs)
       throw new Error(`${what}: not within ${maxMs} ms${last instanceof Error ? `; ${last.message}` : ''}`);
-    await sleep(100);
+    // Long waits ask less often, which leaves the CPU to what they wait for. A promised time is measured closely.
+    await sleep(maxMs >= patienceMs ? Math.min(100 + askedMs / 10, 1_000) : 100);
   }
 };
