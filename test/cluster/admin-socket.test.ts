@@ -1,7 +1,10 @@
-/** The admin socket of a real agent, whose data directory has a longer path than a socket address can hold. */
+/**
+ * The admin socket and the settings of a whole agent, made by `shoal init`. Its data directory has a longer path than a
+ * socket address can hold.
+ */
 
 import { once } from 'node:events';
-import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { get } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -13,11 +16,13 @@ import {
 } from '@aws-sdk/client-s3';
 import test from 'ava';
 import { parse } from 'yaml';
+import { readConfig } from '../../agent/compose/host-config.ts';
 import { startAgent } from '../../agent/compose.ts';
 import { connectAdminSocket } from '../../cli/admin-socket.ts';
 import { errorTable } from '../../proto/error.ts';
 import { adminRoutes } from '../../proto/rest/cluster/admin.ts';
-import { run, shoalBin } from '../e2e/cloud.ts';
+import { recordsIn } from '../chunk/stored.ts';
+import { must, run, shoalBin } from '../e2e/cloud.ts';
 import { receiver } from '../object/events/receiver.ts';
 import { recordingRuntime } from '../peer/cluster.ts';
 import { takePorts } from '../ports.ts';
@@ -27,7 +32,19 @@ const root = await mkdtemp(join(tmpdir(), 'shoal-socket-'));
 const data = join(root, 'a long name '.repeat(12));
 const shoal = (...words) => run(process.execPath, [shoalBin, ...words, '--data', data]);
 const port = await takePorts(10);
-await shoal('init', '--address', '127.0.0.1', '--port', String(port));
+const disks = [join(root, 'disks/a'), join(root, 'disks/b')];
+for (const disk of disks) await mkdir(disk, { recursive: true });
+must(
+  'init',
+  await shoal(
+    'init',
+    '--port',
+    String(port),
+    '--address',
+    '127.0.0.1',
+    ...disks.flatMap((disk) => ['--chunks', disk]),
+  ),
+);
 await writeFile(
   join(data, 'config.json'),
   (await readFile(join(data, 'config.json'), 'utf8')).replace('{', '{"encryptAtrest": true,'),
@@ -82,6 +99,20 @@ test.serial(
       t.is((await call(id, 'POST', `/cluster${path}`, {})).status, 404);
   },
 );
+
+test.serial('shoal init: chunks are kept in the directories that it is given, and in no other', async (t) => {
+  t.deepEqual(readConfig(data).chunkDirectories, disks);
+  const { id, project } = await logIn();
+  const container = `/object-store/v1/AUTH_${project.id}/spread`;
+  await call(id, 'PUT', container);
+  const objects = 24;
+  for (let index = 0; index < objects; index++)
+    t.is((await call(id, 'PUT', `${container}/${index}`, Buffer.alloc(100_000, `${index}.`))).status, 201);
+  const [a, b] = disks.map((disk) => recordsIn(disk).length);
+  t.is(a + b, objects);
+  t.true(a > 0 && b > 0, `${a} and ${b}`);
+  t.deepEqual(await readdir(join(data, 'chunks')), []);
+});
 
 test.serial('config: a misspelt key is in the log and in health, and fails the check', async (t) => {
   const warning = /"encryptAtrest"\. Did you mean "encryptAtRest"\?/;
@@ -157,7 +188,7 @@ test.serial('config set: storage settings apply without a restart', async (t) =>
   await call(id, 'PUT', container);
   const isStoredInClear = async (text) => {
     t.is((await call(id, 'PUT', `${container}/${text}`, Buffer.alloc(100_000, text))).status, 201);
-    const entries = await readdir(join(data, 'chunks'), { recursive: true, withFileTypes: true });
+    const entries = await readdir(join(root, 'disks'), { recursive: true, withFileTypes: true });
     const files = entries
       .filter((entry) => entry.isFile())
       .map(({ parentPath, name }) => readFile(join(parentPath, name)));
