@@ -56,6 +56,13 @@ const send = async (who, request, resources) => {
   };
 };
 
+/** For calls that change nothing, which cost less together. Takes pairs of caller and request. */
+const sendAll = async (tries) => {
+  // One at a time, or a resource would be made twice.
+  for (const request of new Set(tries.map(([, request]) => request))) await victim.fill(request);
+  return Promise.all(tries.map(async ([who, request]) => [who, await send(who, request, victim), request]));
+};
+
 let spares = victims();
 
 /** For calls that change things. If an earlier one used up what this one needs, it is made again on new resources. */
@@ -132,8 +139,7 @@ test.serial('all other callers are refused, learn nothing and change nothing', a
       ...refused.map((who) => [who, request]),
       ...otherForms.flatMap((form) => refused.filter((who) => who === 'stranger').map((who) => [who, form])),
     ];
-    for (const [who, form] of tries) {
-      const answer = await send(who, form, victim);
+    for (const [who, answer, form] of await sendAll(tries)) {
       if (answer.status === 404 && form === request) hiding.add(title);
       const leak = leakIn(title, who, answer);
       if (!isRefusal(answer) || leak)
@@ -150,8 +156,7 @@ const passes = (title, { status }) =>
 test.serial("permitted callers can read, and outsiders see none of the victim's resources", async (t) => {
   const problems = [];
   for (const { title, may, request } of cases.filter(({ isRead }) => isRead))
-    for (const who of may) {
-      const answer = await send(who, request, victim);
+    for (const [who, answer] of await sendAll(may.map((who) => [who, request]))) {
       const leak = leakIn(title, who, answer);
       if (!passes(title, answer) || leak)
         problems.push(`${title} ${leak ? `shows ${leak} to` : 'refuses'} ${answer.told}`);
@@ -190,8 +195,9 @@ test.serial('no filter widens a list to another project', async (t) => {
     for (const who of ['stranger', 'farAdmin'].filter(
       (one) => may.includes(one) && !may.includes('anonymous'),
     ))
-      for (const filter of filters) {
-        const answer = await send(who, { ...request, path: `${request.path}?${filter}` }, victim);
+      for (const [, answer] of await sendAll(
+        filters.map((filter) => [who, { ...request, path: `${request.path}?${filter}` }]),
+      )) {
         const leak = leakIn(title, who, answer);
         if (leak) problems.push(`${title} shows ${leak} to ${answer.told}`);
       }
