@@ -1,7 +1,8 @@
 import { readdirSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { planConfig } from '../../agent/compose/host-config.ts';
+import { serveState } from '../../agent/cluster/host-state.ts';
+import { planConfig, writeConfig } from '../../agent/compose/host-config.ts';
 import { openNode } from '../../agent/compose/node.ts';
 import { awaitOtherCopy } from '../../agent/compose/other-copy.ts';
 import { openKeyValue } from '../../agent/store/lmdb-key-value.ts';
@@ -38,8 +39,8 @@ test('other copy: a host that is down, still copying or without a layout does no
   t.is(errors.length, 1);
 });
 
-/** Starts on the directory of a stopped peer. Unless it halts, it rejects with the first error that it logs. */
-const start = async ({ directory, runtime, peer }, isHalting = false) => {
+/** Starts on the directory of a stopped peer. Without `mayLog`, it rejects with the first error that it logs. */
+const start = async ({ directory, runtime, peer }, { isHalting = false, mayLog = isHalting } = {}) => {
   await peer.stop();
   await using parts = new AsyncDisposableStack();
   const config = planConfig({
@@ -49,12 +50,19 @@ const start = async ({ directory, runtime, peer }, isHalting = false) => {
     port: String(await takePorts(10)),
     profile: 'rehearsal',
   });
+  await writeConfig(directory, { ...config, hostId: peer.self });
   const error = (line) => {
-    if (!isHalting) throw new Error(line);
+    if (!mayLog) throw new Error(line);
   };
   const closing = (_part, close) => parts.defer(close);
-  await openNode(
-    { runtime: { ...runtime, log: { ...runtime.log, error } }, directory, config, closing },
+  return await openNode(
+    {
+      runtime: { ...runtime, log: { ...runtime.log, error } },
+      directory,
+      config,
+      closing,
+      addHealthCheck() {},
+    },
     { isHalting },
   );
 };
@@ -98,5 +106,16 @@ test('other copy: outdated rows stay while no other host has intact ones, and a 
   await t.throwsAsync(start(host), { message: /out of date.*waits for a host with intact rows/ });
   await witness.peer.stop();
   await faults['missing or empty'](host.directory);
-  await t.throwsAsync(start(host, true), { name: 'AbortError' });
+  await t.throwsAsync(start(host, { isHalting: true }), { name: 'AbortError' });
+});
+
+test('other copy: damaged rows are set aside once another host has intact ones, and the host starts', async (t) => {
+  const [other, host] = (await startCluster(t, 2)).hosts;
+  serveState({ rpc: other.peer.rpc, state: () => intact });
+  await faults.damaged(host.directory);
+  await (await start(host, { mayLog: true })).setAside();
+  const names = readdirSync(host.directory);
+  t.regex(names.filter((name) => name.startsWith('rows')).join(), /^rows\.\d+\.old$/);
+  t.true(names.includes('layout.known'), 'it comes back as one that lost its disk');
+  t.truthy((await start(host, { mayLog: true })).keyValue);
 });
