@@ -8,8 +8,11 @@ import type { Roster } from '../../agent/peer/roster/roster.ts';
 import { openKeyValue } from '../../agent/store/lmdb-key-value.ts';
 import { ShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
+import { useVirtualTime } from '../fake/steady-time.ts';
 import { recordingRuntime, tempDirectory } from '../peer/cluster.ts';
 import { until } from '../until.ts';
+
+useVirtualTime(test);
 
 /** Hosts with real stores, of which one can be away. */
 const openTown = async (t: ExecutionContext, count: number) => {
@@ -38,14 +41,7 @@ const openTown = async (t: ExecutionContext, count: number) => {
       notify: () => {},
       handle: (method, handler) => void handlers.set(method, handler),
     };
-    const timers: typeof runtime.timers = {
-      after: (ms, work) => runtime.timers.after(ms / 100, work),
-      sleep: (ms, ended) => runtime.timers.sleep(ms / 100, ended),
-    };
-    const marks = await openWatermarks(
-      { runtime: { ...runtime, timers }, rpc, key, roster, store },
-      { directory },
-    );
+    const marks = await openWatermarks({ runtime, rpc, key, roster, store }, { directory });
     up.set(key.hostId, handlers);
     const stop = async (): Promise<void> => {
       up.delete(key.hostId);

@@ -1,4 +1,5 @@
-/** Whole hosts in one process, on a fast clock, against real receivers. */
+/** Whole hosts in one process, in virtual time, against real receivers. */
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -7,21 +8,17 @@ import { openAlerts } from '../../../agent/cluster/alerts/open-alerts.ts';
 import { ShoalError } from '../../../proto/error.ts';
 import { finding, hostSubject } from '../../../proto/finding.ts';
 import { fakeRuntime } from '../../fake/http.ts';
-import { steadyClock, steadyTimers } from '../../fake/steady-time.ts';
-import { until } from '../../until.ts';
+import { steadyClock, steadyTimers, useVirtualTime } from '../../fake/steady-time.ts';
+import { until as untilWithin } from '../../until.ts';
 import { startMailServer, startReceiver } from './receivers.ts';
 
-const speed = 400;
-const monotonicMs = () => steadyClock.monotonicMs() * speed;
-const fast = {
-  clock: { monotonicMs, wallMs: () => 1.8e12 + monotonicMs() },
-  timers: {
-    after: (ms, work) => steadyTimers.after(ms / speed, work),
-    sleep: (ms, signal) => steadyTimers.sleep(ms / speed, signal),
-  },
-};
+useVirtualTime(test);
+
 /** Long enough for any host to repeat an alert. */
-const quiet = () => fast.timers.sleep(150_000);
+const quiet = () => steadyTimers.sleep(150_000);
+
+/** Some alerts are due only after many minutes. */
+const until = (what, look) => untilWithin(what, () => look() || steadyTimers.sleep(1_000), 3_600_000);
 
 const startHosts = async (t, ids, alerts) => {
   const root = await mkdtemp(join(tmpdir(), 'shoal-alerts-'));
@@ -57,7 +54,11 @@ const startHosts = async (t, ids, alerts) => {
     await mkdir(join(root, self), { recursive: true });
     const host = await openAlerts(
       {
-        ...{ runtime: { ...fakeRuntime(), ...fast }, members, cluster: { id: 'id', name: 'prod' } },
+        ...{
+          runtime: { ...fakeRuntime(), clock: steadyClock, timers: steadyTimers },
+          members,
+          cluster: { id: 'id', name: 'prod' },
+        },
         rpc: { self, request, notify, handle: (method, handler) => handlers.set(method, handler) },
         roster: { list: () => world.joined },
         settings: { current: () => ({ alerts: world.own[self] ?? alerts }), onChange() {} },
@@ -99,40 +100,57 @@ const hooked = async (t, ids) => {
 };
 const filling = finding('STORAGE_FILLING', '19% left');
 
-test('alerts: one host of many reports a finding, and neither a takeover nor a lost ledger repeats it', async (t) => {
-  const { world, told, hears } = await hooked(t, 'abcdefghijkl');
-  world.findings = [filling];
-  await hears(1);
-  await world.stop('a');
-  await hears(2);
-  await writeFile(join(world.root, 'a', 'alerts.json'), '{"version":');
-  await world.start('a');
-  await hears(3);
-  await quiet();
-  t.deepEqual(
-    told().map((line) => line.slice(3)),
-    ['firing STORAGE_FILLING', 'firing a', 'resolved a'],
-  );
-  world.askedBy.clear();
-  await quiet();
-  t.deepEqual([...world.askedBy], ['a']);
-});
+test.serial(
+  'alerts: one host of many reports a finding, and neither a takeover nor a lost ledger repeats it',
+  async (t) => {
+    const { world, told, hears } = await hooked(t, 'abcdefghijkl');
+    world.findings = [filling];
+    await hears(1);
+    await world.stop('a');
+    await hears(2);
+    await writeFile(join(world.root, 'a', 'alerts.json'), '{"version":');
+    await world.start('a');
+    await hears(3);
+    await quiet();
+    t.deepEqual(
+      told().map((line) => line.slice(3)),
+      ['firing STORAGE_FILLING', 'firing a', 'resolved a'],
+    );
+    world.askedBy.clear();
+    await quiet();
+    t.deepEqual([...world.askedBy], ['a']);
+  },
+);
 
-test('alerts: a host that has just joined gets time for its first start, but not once it has run', async (t) => {
-  const { world, hook, told, hears } = await hooked(t, 'a');
-  const addedAtMs = fast.clock.wallMs();
-  world.joined = ['new', 'ran'].map((hostId) => ({ hostId, addedAtMs }));
-  world.findings = ['new', 'ran'].map((id) => finding('HOST_DEAD', '', hostSubject(id, id)));
-  await hears(2);
-  t.deepEqual(told().toSorted(), ['a: firing new', 'a: firing ran']);
-  const { time } = hook.alerts.flatMap(({ changes }) => changes).find(({ subject }) => subject.id === 'new');
-  t.true(Date.parse(time) >= addedAtMs + 600_000);
-});
+test.serial(
+  'alerts: a host that has just joined gets time for its first start, but not once it has run',
+  async (t) => {
+    const { world, hook, told, hears } = await hooked(t, 'a');
+    const addedAtMs = steadyClock.wallMs();
+    world.joined = ['new', 'ran'].map((hostId) => ({ hostId, addedAtMs }));
+    world.findings = ['new', 'ran'].map((id) => finding('HOST_DEAD', '', hostSubject(id, id)));
+    await hears(2);
+    t.deepEqual(told().toSorted(), ['a: firing new', 'a: firing ran']);
+    const { time } = hook.alerts
+      .flatMap(({ changes }) => changes)
+      .find(({ subject }) => subject.id === 'new');
+    t.true(Date.parse(time) >= addedAtMs + 600_000);
+  },
+);
 
-test('alerts: a host that takes over does not repeat the alert that is being sent', async (t) => {
+test.serial('alerts: a host that takes over does not repeat the alert that is being sent', async (t) => {
   const { world, hook, hears } = await hooked(t, 'abc');
   const answer = Promise.withResolvers();
-  hook.held = answer.promise;
+  // Time must go on while the answer is held, and an open socket would stop it.
+  const sockets = [];
+  const note = ({ socket }) => sockets.push(socket);
+  subscribe('net.client.socket', note);
+  t.teardown(() => unsubscribe('net.client.socket', note));
+  hook.hold = async () => {
+    for (const socket of sockets) socket.unref();
+    await answer.promise;
+    for (const socket of sockets) socket.ref();
+  };
   await world.stop('a');
   await until('the attempt', () => hook.requests.length > 0);
   world.askedBy.clear();
@@ -147,7 +165,7 @@ test('alerts: a host that takes over does not repeat the alert that is being sen
   );
 });
 
-test('alerts: both sides of a partition say what they see, and each problem ends once', async (t) => {
+test.serial('alerts: both sides of a partition say what they see, and each problem ends once', async (t) => {
   const { world, told, hears } = await hooked(t, 'abc');
   world.cutOff = ['c'];
   await hears(4);
@@ -161,26 +179,29 @@ test('alerts: both sides of a partition say what they see, and each problem ends
   );
 });
 
-test('alerts: a destination that is down shows in health, holds up no other, and is served after a restart', async (t) => {
-  const [hook, smtp] = [await startReceiver(t), await startMailServer(t)];
-  hook.status = 503;
-  const world = await startHosts(t, ['a'], {
-    mail: smtp.settings,
-    webhooks: [{ name: 'chat', url: hook.url }],
-  });
-  world.findings = [filling];
-  await until('the mail and a retry', () => smtp.mails.length === 1 && hook.requests.length > 1);
-  t.is(world.hosts.get('a').findings()[0].text, 'Cannot send 1 alert to the destination chat: status 503');
-  await world.stop('a');
-  hook.status = 200;
-  await world.start('a');
-  await until('the webhook', () => hook.alerts.length > 0);
-  await quiet();
-  t.deepEqual([hook.alerts.length, smtp.mails.length, world.hosts.get('a').findings()], [1, 1, []]);
-  t.is(new Set(hook.requests.map(({ body }) => body)).size, 1);
-});
+test.serial(
+  'alerts: a destination that is down shows in health, holds up no other, and is served after a restart',
+  async (t) => {
+    const [hook, smtp] = [await startReceiver(t), await startMailServer(t)];
+    hook.status = 503;
+    const world = await startHosts(t, ['a'], {
+      mail: smtp.settings,
+      webhooks: [{ name: 'chat', url: hook.url }],
+    });
+    world.findings = [filling];
+    await until('the mail and a retry', () => smtp.mails.length === 1 && hook.requests.length > 1);
+    t.is(world.hosts.get('a').findings()[0].text, 'Cannot send 1 alert to the destination chat: status 503');
+    await world.stop('a');
+    hook.status = 200;
+    await world.start('a');
+    await until('the webhook', () => hook.alerts.length > 0);
+    await quiet();
+    t.deepEqual([hook.alerts.length, smtp.mails.length, world.hosts.get('a').findings()], [1, 1, []]);
+    t.is(new Set(hook.requests.map(({ body }) => body)).size, 1);
+  },
+);
 
-test('alerts: another host sends what the watcher cannot', async (t) => {
+test.serial('alerts: another host sends what the watcher cannot', async (t) => {
   const { world, hook, told, hears } = await hooked(t, 'abc');
   const blocked = Object.assign(await startReceiver(t), { status: 502 });
   world.own.a = { webhooks: [{ name: 'chat', url: blocked.url }] };
@@ -193,7 +214,7 @@ test('alerts: another host sends what the watcher cannot', async (t) => {
   t.true(hook.alerts[1].isTest);
 });
 
-test('alerts: failovers are summarised, and each failed backup is an alert', async (t) => {
+test.serial('alerts: failovers are summarised, and each failed backup is an alert', async (t) => {
   const { world, hook } = await hooked(t, 'abc');
   const { follow } = world.hosts.get('c');
   for (let n = 0; n < 30; n++)
@@ -213,7 +234,7 @@ test('alerts: failovers are summarised, and each failed backup is an alert', asy
   );
 });
 
-test('alerts: a host that cannot store its ledger still sends, once', async (t) => {
+test.serial('alerts: a host that cannot store its ledger still sends, once', async (t) => {
   const { world, told, hears } = await hooked(t, 'a');
   await rm(join(world.root, 'a'), { recursive: true });
   world.findings = [filling];
@@ -222,7 +243,7 @@ test('alerts: a host that cannot store its ledger still sends, once', async (t) 
   t.is(told().length, 1);
 });
 
-test('alerts: nothing runs without a destination', async (t) => {
+test.serial('alerts: nothing runs without a destination', async (t) => {
   const world = await startHosts(t, [...'ab'], {});
   await quiet();
   t.deepEqual([world.requests, world.askedBy.size], [0, 0]);

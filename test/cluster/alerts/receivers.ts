@@ -1,4 +1,4 @@
-/** A real SMTP server and a real HTTP server on loopback, which keep what they accept. */
+/** A real SMTP server and a real HTTP server on loopback, which keep what they accept. Idle, they let virtual time pass. */
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { text } from 'node:stream/consumers';
@@ -20,7 +20,7 @@ export const startMailServer = async (t, options = {}) => {
     },
     ...options,
   }).on('error', () => {});
-  await once(server.listen(0, '127.0.0.1'), 'listening');
+  await once(server.listen(0, '127.0.0.1').unref(), 'listening');
   t.teardown(() => server.close());
   const { port } = server.server.address();
   const settings = {
@@ -36,13 +36,14 @@ export const startMailServer = async (t, options = {}) => {
 export const startReceiver = async (t) => {
   const hook = { status: 200, alerts: [], requests: [], url: '' };
   const server = createServer(async (request, response) => {
+    request.socket.unref();
     const body = await text(request);
     hook.requests.push({ body, headers: request.headers });
-    await hook.held;
+    await hook.hold?.();
     if (hook.status === 200) hook.alerts.push(JSON.parse(body));
     response.writeHead(hook.status, { location: '/elsewhere' }).end();
   });
-  await once(server.listen(0, '127.0.0.1'), 'listening');
+  await once(server.listen(0, '127.0.0.1').unref(), 'listening');
   t.teardown(() => server.close().closeAllConnections());
   hook.url = `http://127.0.0.1:${server.address().port}/hook`;
   return hook;
