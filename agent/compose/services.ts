@@ -9,6 +9,7 @@ import type { Listener } from '../http/listener.ts';
 import type { Http } from '../http/port.ts';
 import { openHttp } from '../http/server.ts';
 import { type Identity, openIdentity } from '../identity/open-identity.ts';
+import { openPasswords } from '../identity/password.ts';
 import { rotatingSigner } from '../identity/rotating-signer.ts';
 import { openImages } from '../image/open-images.ts';
 import type { Images } from '../image/port.ts';
@@ -74,7 +75,7 @@ export const openServices = async (core: Core): Promise<Services> => {
     core.keys.checked,
   );
   const identity = await openIdentity(
-    { runtime, tables, gossip, signer, journal, http },
+    { runtime, tables, gossip, signer, journal, http, passwords: await openPasswords() },
     core.settings.track((current) => ({
       ...current,
       region: config.region,

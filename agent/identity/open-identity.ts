@@ -56,7 +56,7 @@ import { guessesPerMinuteDefault, readsMax } from './limits.ts';
 import { openLockout } from './lockout.ts';
 import { openLogin } from './login.ts';
 import { openOauth } from './oauth.ts';
-import { openPasswords } from './password.ts';
+import type { Passwords } from './password.ts';
 import { openPasswordCheck } from './password-check.ts';
 import { identityResources } from './project-resources.ts';
 import { openProjectStanding, type StandingOf } from './project-standing.ts';
@@ -123,6 +123,7 @@ export const openIdentity = async (
     signer,
     journal,
     http,
+    passwords,
   }: {
     readonly runtime: Runtime;
     readonly tables: Tables;
@@ -130,6 +131,7 @@ export const openIdentity = async (
     readonly signer: Signer;
     readonly journal: Journal;
     readonly http: Http;
+    readonly passwords: Passwords;
   },
   settings: IdentitySettings,
 ): Promise<Identity> => {
@@ -139,7 +141,6 @@ export const openIdentity = async (
     registers: (schema) => allTables.registers({ ...schema, wide: true }),
   };
   const directory = openDirectory({ runtime, tables, gossip });
-  const passwords = await openPasswords();
   const lockout = openLockout({ tables, clock: runtime.clock });
   const guess = openGuesses(runtime.clock, () => settings.guessesPerMinute ?? guessesPerMinuteDefault);
   const passwordCheck = openPasswordCheck(

@@ -1,5 +1,5 @@
 /** Passwords: argon2id in the background, a bounded number at once. */
-import { hash, verify } from '@node-rs/argon2';
+import { hash, type Options, verify } from '@node-rs/argon2';
 import { ShoalError } from '../../proto/error.ts';
 import { hashesMax, hashQueueMax, passwordCharsMax, passwordCost } from './limits.ts';
 import { openTurns } from './turns.ts';
@@ -12,13 +12,13 @@ export interface Passwords {
   verify(stored: string | null | undefined, password: string, owner: string): Promise<boolean>;
 }
 
-export const openPasswords = async (): Promise<Passwords> => {
+export const openPasswords = async (cost: Options = passwordCost): Promise<Passwords> => {
   const run = openTurns({
     runningMax: hashesMax,
     runningPerOwnerMax: hashesMax,
     waitingPerOwnerMax: hashQueueMax,
   });
-  const nobody = await hash('nobody has this password', passwordCost);
+  const nobody = await hash('nobody has this password', cost);
   return {
     async hash(password, owner) {
       if (password.length > passwordCharsMax)
@@ -26,7 +26,7 @@ export const openPasswords = async (): Promise<Passwords> => {
           'FORBIDDEN',
           `The password length must be less than or equal to ${passwordCharsMax}. The server could not comply with the request because the password is invalid.`,
         );
-      return run(owner, () => hash(password, passwordCost));
+      return run(owner, () => hash(password, cost));
     },
     async verify(stored, password, owner) {
       const matches = await run(owner, () =>

@@ -10,6 +10,7 @@ import { generateKeyPairSync, randomBytes, sign, verify } from 'node:crypto';
 import { Pool } from 'undici';
 import type { ApiRequest, Handler, Http } from '../../agent/http/port.ts';
 import { openIdentity } from '../../agent/identity/open-identity.ts';
+import { openPasswords } from '../../agent/identity/password.ts';
 import { identityRoutes } from '../../proto/rest/identity.ts';
 import type { Route } from '../../proto/rest/route.ts';
 import { fakeRuntime } from '../fake/http.ts';
@@ -63,7 +64,10 @@ const openAlone = async () => {
     journal: { append: () => {}, read: async () => ({ records: [], next: {} }) },
     http,
   };
-  const identity = await openIdentity(parts, { services: ['identity', 'compute', 'image', 'object-store'] });
+  const identity = await openIdentity(
+    { ...parts, passwords: await openPasswords() },
+    { services: ['identity', 'compute', 'image', 'object-store'] },
+  );
   await identity.bootstrap({ adminPassword: 'first light' });
   const issue = async (body: unknown): Promise<string> => {
     const request = {

@@ -3,6 +3,7 @@ import { generateKeyPairSync, sign, verify } from 'node:crypto';
 import type { ExecutionContext } from 'ava';
 import { openHttp } from '../../agent/http/server.ts';
 import { type Identity, type IdentitySettings, openIdentity } from '../../agent/identity/open-identity.ts';
+import { openPasswords } from '../../agent/identity/password.ts';
 import type { Signer } from '../../agent/identity/token.ts';
 import type { JournalEvent } from '../../agent/journal/port.ts';
 import { hostIdOfPublicKey } from '../../agent/peer/host-key.ts';
@@ -17,6 +18,9 @@ import { sharedTables } from './hooked-tables.ts';
 
 /** So that a test can be several clients. */
 const behindProxy = { trustedProxies: ['127.0.0.1'] };
+
+/** Real argon2id. password.test.ts checks the cost that agents use. */
+const lowestCost = { memoryCost: 8, timeCost: 1, parallelism: 1 };
 
 export const adminPassword = 'first light';
 
@@ -143,6 +147,7 @@ export const openWorld = (t: ExecutionContext, inner: Tables = fakeTables()): Wo
             read: async () => ({ records: [], next: {} }),
           },
           http,
+          passwords: await openPasswords(lowestCost),
         },
         { services: ['identity', 'compute', 'image', 'object-store', 'shoal-cluster'], ...settings },
       );
