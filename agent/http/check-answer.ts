@@ -10,10 +10,17 @@ const isOn = Symbol.for('shoal.checkAnswers') in globalThis;
 /** Their answers may have no field that the schema lacks. Keystone's and Glance's also hold what users stored. */
 const closedApis: readonly ApiName[] = ['compute', 'volume', 'network', 'loadBalancer'];
 
-const closed = (schema: TSchema): TSchema =>
-  JSON.parse(JSON.stringify(schema), (_key, node) =>
-    node?.type === 'object' && node.properties ? { additionalProperties: false, ...node } : node,
-  );
+const closedSchemas = new WeakMap<TSchema, TSchema>();
+
+const closed = (schema: TSchema): TSchema => {
+  const result: TSchema =
+    closedSchemas.get(schema) ??
+    JSON.parse(JSON.stringify(schema), (_key, node) =>
+      node?.type === 'object' && node.properties ? { additionalProperties: false, ...node } : node,
+    );
+  closedSchemas.set(schema, result);
+  return result;
+};
 
 /** Undefined unless the body is JSON. */
 const jsonOf = ({ body, headers = {} }: ApiAnswer): unknown => {

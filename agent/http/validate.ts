@@ -40,11 +40,20 @@ const describe = (failures: readonly Failure[], what: string): string => {
   return `Cannot read ${where}: it ${[...new Set(wishes)].join(' or ')}`;
 };
 
+/** Many checks share a schema, such as those of a route with several paths. */
+const validators = new WeakMap<TSchema, Validator>();
+
+const validatorOf = (schema: TSchema): Validator => {
+  const validator = validators.get(schema) ?? Compile(schema);
+  validators.set(schema, validator);
+  return validator;
+};
+
 /** Compiled when a route is first asked, for most never are. The check throws BAD_REQUEST. */
 export const compileCheck = (schema: TSchema, what: string): Check => {
   let validator: Validator | undefined;
   return (value) => {
-    validator ??= Compile(schema);
+    validator ??= validatorOf(schema);
     if (validator.Check(value)) return;
     // The search for what is wrong goes through everything: in what is too large nobody looks for it.
     if (treeSize(value, faultValuesMax).values >= faultValuesMax)
