@@ -10,12 +10,12 @@ import * as model from '../../agent/network/model/collections.ts';
 import { networkResources } from '../../agent/network/project-resources.ts';
 import { bucketRows } from '../../agent/object/saved-bucket.ts';
 import { callApi } from '../compute/cloud.ts';
-import { fakeRuntime, startApi } from '../fake/http.ts';
+import { startApi } from '../fake/http.ts';
+import { hurriedRuntime, untilSettled } from '../fake/idle.ts';
 import { hostId } from '../membership/fake-network.ts';
 import { serveS3 } from '../object/s3/serve.ts';
 import { openRig } from '../rewind/rig.ts';
 import { testMembers } from '../table/network.ts';
-import { until } from '../until.ts';
 import { openCluster, pieceOf, signal, temporaryFolder } from './archive/rig.ts';
 
 /** The restores' timers run this much faster. */
@@ -106,15 +106,7 @@ export const openPickRig = async (t, formatLevel?) => {
 
   const ids = [hostId(0), hostId(1)];
   const startHost = async (index) => {
-    const { clock, timers, ...rest } = fakeRuntime();
-    const runtime = {
-      ...rest,
-      clock: { ...clock, monotonicMs: () => clock.monotonicMs() * speed },
-      timers: {
-        after: (ms, work) => timers.after(ms / speed, work),
-        sleep: (ms, signal) => timers.sleep(ms / speed, signal),
-      },
-    };
+    const runtime = hurriedRuntime(speed);
     const members = testMembers(ids[index], ids);
     members.set(ids[1 - index], 'dead');
     const [formats, journal] = [fixedFormats(formatLevel), { append() {} }];
@@ -182,7 +174,7 @@ export const openPickRig = async (t, formatLevel?) => {
   };
   const show = async (id, token?) => (await call('GET', `/restores/${id}`, undefined, token)).body.restore;
   const ended = (id, token?) =>
-    until(`restore ${id} has ended`, async () => {
+    untilSettled(`restore ${id} has ended`, async () => {
       const restore = await show(id, token);
       return restore.endedAtMs !== null && restore;
     });

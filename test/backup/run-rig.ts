@@ -16,6 +16,7 @@ import { fixedFormats } from '../../agent/membership/formats.ts';
 import { ShoalError } from '../../proto/error.ts';
 import { fakeContent } from '../fake/content.ts';
 import { fakeRuntime } from '../fake/http.ts';
+import { steadyClock } from '../fake/steady-time.ts';
 import { fakeTables } from '../fake/tables.ts';
 import { hostId } from '../membership/fake-network.ts';
 import { testMembers } from '../table/network.ts';
@@ -55,7 +56,7 @@ const fakeCloud = () => {
     const key = `${id}/${pointId}`;
     if (!captures.has(key)) {
       const states = [id, ...volumeIds].map((each) => [each, [...resources.get(each).chunks]]);
-      captures.set(key, { states: new Map(states), atMs: Date.now() });
+      captures.set(key, { states: new Map(states), atMs: steadyClock.wallMs() });
     }
     const { kind } = resources.get(id);
     const refOf = (diskId: string) => ({ diskId, snapshotId: key });
@@ -148,7 +149,13 @@ export const openRig = async (t, { hosts: hostCount = 1, target: settings = {} }
   };
   const targets = openTargets(tablesOf(() => {}));
   const target = {
-    ...{ id: 'a'.repeat(32), name: 'offsite', url: folder, key: 'ab'.repeat(32), createdAtMs: Date.now() },
+    ...{
+      id: 'a'.repeat(32),
+      name: 'offsite',
+      url: folder,
+      key: 'ab'.repeat(32),
+      createdAtMs: steadyClock.wallMs(),
+    },
     ...{ everyMs: null, bytesPerSecond: null, buckets: ['*'], isPaused: false },
     ...{ retention: { last: 10, daily: 0, weekly: 0, monthly: 0 }, ...settings },
   };

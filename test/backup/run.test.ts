@@ -5,8 +5,11 @@ import { knownChunks } from '../../agent/backup/run/known-chunks.ts';
 import { nextRunAtMs } from '../../agent/backup/run/schedule.ts';
 import { ShoalError } from '../../proto/error.ts';
 import { dayMs, hourMs, minuteMs } from '../../proto/units.ts';
+import { useVirtualTime } from '../fake/steady-time.ts';
 import { until } from '../until.ts';
 import { clusterId, openRig } from './run-rig.ts';
+
+useVirtualTime(test);
 
 const codesOf = (host) => host.runs.findings().map(({ code }) => code);
 const hasFindings = (host, ...codes) =>

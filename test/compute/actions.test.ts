@@ -183,7 +183,7 @@ test('UEFI variables follow a server through a cold migration and through shelvi
   await act({ confirmResize: null }, 'ACTIVE');
   machine(target).firmware = Buffer.from('second entry');
   await act({ shelve: null }, 'SHELVED_OFFLOADED');
-  await until('no host has it', () => Object.keys(hosts).every((name) => !machine(name)));
+  await cloud.fastForwardUntil('no host has it', () => Object.keys(hosts).every((name) => !machine(name)));
   const unshelved = await act({ unshelve: null }, 'ACTIVE');
   t.is(String(machine(hostOf(unshelved.server)).firmware), 'second entry');
 });

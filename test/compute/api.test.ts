@@ -161,6 +161,7 @@ test('api: a project sees its own servers, an admin all, a stranger none', async
   const cloud = await startCloud(t);
   const host = await cloud.addHost('one');
   const id = await createServer(host, cloud);
+  await untilStatus(host, id, 'ACTIVE');
   const ask = (token: string, path: string, method = 'GET', body?: unknown) =>
     host.call(method, path, { token, body });
   t.is((await ask('member:p2', `/v2.1/servers/${id}`)).status, 404);
@@ -285,6 +286,7 @@ test("api: what is not served says so: 501, 400, 404 and 405 in Nova's shape", a
   const cloud = await startCloud(t);
   const host = await cloud.addHost('one');
   const id = await createServer(host, cloud);
+  await untilStatus(host, id, 'ACTIVE');
   const act = (body: unknown, server = id) => host.call('POST', `/v2.1/servers/${server}/action`, { body });
   t.is((await act({ resetNetwork: {} })).status, 501);
   t.truthy((await act({ resetNetwork: {} })).body.notImplemented);
@@ -349,6 +351,7 @@ test('api: metadata items are counted, matched with their path and removed', asy
   const cloud = await startCloud(t);
   const host = await cloud.addHost('one');
   const id = await createServer(host, cloud, { metadata: { a: '1' } });
+  await untilStatus(host, id, 'ACTIVE');
   const call = (method: string, path: string, body?: unknown) =>
     host.call(method, `/v2.1/servers/${id}/metadata${path}`, body ? { body } : {});
   t.is((await call('PUT', '/b', { meta: { c: '1' } })).status, 400);

@@ -7,6 +7,7 @@ import type { ExecutionContext } from 'ava';
 import type { Content } from '../../agent/chunk/port.ts';
 import type { Room } from '../../agent/compute/host/claims.ts';
 import type { BootImage, BootImages } from '../../agent/compute/host/image-files.ts';
+import { renewPeriodMs } from '../../agent/compute/lease/lease.ts';
 import { type Compute, openCompute } from '../../agent/compute/open-compute.ts';
 import { openRecords, type Records } from '../../agent/compute/records.ts';
 import { openSagas, type RunningSagas } from '../../agent/flow/sagas.ts';
@@ -30,8 +31,8 @@ import { fakeContent } from '../fake/content.ts';
 import { fakeDisks } from '../fake/disks.ts';
 import { fakeAuthenticate, fakeRuntime, startApi } from '../fake/http.ts';
 import { type FakeHypervisor, fakeHypervisor } from '../fake/hypervisor.ts';
+import { idle, untilSettled } from '../fake/idle.ts';
 import { fakeTables } from '../fake/tables.ts';
-import { until } from '../until.ts';
 
 /** All hosts open the same tables. */
 const sharedTables = () => {
@@ -121,6 +122,8 @@ export interface FakeCloud {
   removeHost(id: HostId): void;
   /** Runs the periodic work of all hosts until the state is reached. */
   fastForwardUntil(what: string, holds: () => Promise<boolean>): Promise<true>;
+  /** The same, with ten reads of the leases in each round. A watcher counts at most 3 s for each read. */
+  expireLeasesUntil(what: string, holds: () => Promise<boolean>): Promise<true>;
   setState(id: HostId, state: MemberState): void;
 }
 
@@ -424,8 +427,16 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
     skipTime: skip,
     skipRewindTime,
     fastForwardUntil: (what, holds) =>
-      until(what, () => {
+      untilSettled(what, () => {
         skip(30_000);
+        return holds();
+      }),
+    expireLeasesUntil: (what, holds) =>
+      untilSettled(what, async () => {
+        for (let read = 1; read <= 10; read++) {
+          skip(3_000, read < 10 ? renewPeriodMs : Infinity);
+          await idle();
+        }
         return holds();
       }),
     setState(id, state) {
@@ -478,13 +489,13 @@ export const untilStatus = (
   status: string,
   token?: string,
 ): Promise<SeenServer> =>
-  until(`server ${id} ${status}`, async () => {
+  untilSettled(`server ${id} ${status}`, async () => {
     const server = await showServer(host, id, token);
     return server?.status === status && server['OS-EXT-STS:task_state'] === null && server;
   });
 
 export const untilGone = (host: FakeHost, id: string): Promise<true> =>
-  until(`server ${id} gone`, async () => (await showServer(host, id)) === undefined);
+  untilSettled(`server ${id} gone`, async () => (await showServer(host, id)) === undefined);
 
 /** Posts a server and gives its id. */
 export const createServer = async (

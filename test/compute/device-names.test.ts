@@ -94,7 +94,7 @@ test('device names: a volume that took the place of another keeps it through eve
   await detach(fresh);
   const dead = await hostName();
   await hosts[dead].kill();
-  await cloud.fastForwardUntil('the failover', async () => (await hostName()) !== dead);
+  await cloud.expireLeasesUntil('the failover', async () => (await hostName()) !== dead);
   await untilStatus(hosts.one, id, 'ACTIVE');
   t.is(await namesOf(kept), 'vdd');
 });

@@ -55,7 +55,9 @@ test("disk limits: a flavor's hold through a reboot, a migration and a failover,
   await lost.kill();
   cloud.setState(lost.id, 'dead');
   const runs = ({ hypervisor }) => hypervisor.disk.get(id)?.power === 'running';
-  await cloud.fastForwardUntil('the failover', async () => hosts.some((each) => each !== lost && runs(each)));
+  await cloud.expireLeasesUntil('the failover', async () =>
+    hosts.some((each) => each !== lost && runs(each)),
+  );
   t.deepEqual(await limits(), slow);
 });
 

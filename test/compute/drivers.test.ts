@@ -7,6 +7,7 @@ import { fixedFormats } from '../../agent/membership/formats.ts';
 import { qcow2Stream } from '../../agent/volume/image/qcow2-stream.ts';
 import { packVitals, unpackVitals } from '../../proto/message/membership.ts';
 import { fakeHypervisor } from '../fake/hypervisor.ts';
+import { hurriedRuntime } from '../fake/idle.ts';
 import { run } from '../guest/run.ts';
 import { until } from '../until.ts';
 import { boot, clientOf, hostOf, serverBody } from './calls.ts';
@@ -146,6 +147,8 @@ test('drivers: local drivers share the capacity of their host, and a remote one 
   const status = { room: { vcpus: 1, memoryMiB: 128, diskGiB: 10 }, problem: undefined };
   const host = await cloud.addHost('a', {
     formats,
+    // Placement waits ten seconds for a remote hypervisor.
+    runtime: hurriedRuntime(50),
     capacity: { vcpus: 1, memoryMiB: 4096, diskGiB: 100 },
     drivers: { lxc: plainDriver('lxc'), esx: remoteDriver(status) },
   });

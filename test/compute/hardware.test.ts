@@ -88,7 +88,7 @@ test('a TPM follows its server through a resize, its revert, shelving and a fail
   const [stale, old] = [await cloud.records.servers.get('p1', id), host];
   await old.kill();
   host = old === hosts.a ? hosts.b : hosts.a;
-  await cloud.fastForwardUntil('the failover', async () => machineOn(host, id)?.power === 'running');
+  await cloud.expireLeasesUntil('the failover', async () => machineOn(host, id)?.power === 'running');
   t.deepEqual([machineOn(host, id).tpmState, machineOn(host, id).secureVariables].map(String), [
     'sealed',
     'keys',

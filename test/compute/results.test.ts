@@ -274,7 +274,7 @@ test('results: a failover completes a hard reboot from ERROR', async (t) => {
   own.hypervisor.onStep = () => Promise.reject(new ShoalError('TIMEOUT', 'It is dying'));
   await command(api, id, { reboot: { type: 'HARD' } });
   await own.kill();
-  await cloud.fastForwardUntil('the failover', async () => (await record()).host !== own.id);
+  await cloud.expireLeasesUntil('the failover', async () => (await record()).host !== own.id);
   await until('its arrival', async () => (await record()).taskState === null);
   t.is((await showServer(host, id)).status, 'ACTIVE');
 });

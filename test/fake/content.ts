@@ -10,6 +10,19 @@ import type { ChunkId } from '../../proto/ids.ts';
 import { codes } from '../../proto/policy.ts';
 import { KiB, MiB } from '../../proto/units.ts';
 
+const asBuffer = ({ buffer, byteOffset, length }: Uint8Array) => Buffer.from(buffer, byteOffset, length);
+
+/** A copy that shares no memory. */
+const joined = (pieces: readonly Uint8Array[]): Uint8Array => {
+  const bytes = new Uint8Array(pieces.reduce((sum, { length }) => sum + length, 0));
+  let at = 0;
+  for (const piece of pieces) {
+    bytes.set(piece, at);
+    at += piece.length;
+  }
+  return bytes;
+};
+
 export const fakeContent = (): ContentStore & {
   readonly chunks: Map<ChunkId, Uint8Array>;
   readonly users: Map<string, Set<string>>;
@@ -43,9 +56,9 @@ export const fakeContent = (): ContentStore & {
         if (length > options.bytesMax)
           throw new ShoalError('TOO_LARGE', `Cannot store more than ${options.bytesMax} bytes`);
         for (const [, hash] of hashes) hash.update(piece);
-        pieces.push(Uint8Array.from(piece));
+        pieces.push(new Uint8Array(piece));
       }
-      const bytes = new Uint8Array(Buffer.concat(pieces));
+      const bytes = joined(pieces);
       const digests: Partial<Record<DigestName, string>> = {};
       for (const [name, hash] of hashes) digests[name] = hash.digest('hex');
       if (length <= (options.inlineBytesMax ?? 16 * KiB))
@@ -59,7 +72,7 @@ export const fakeContent = (): ContentStore & {
         const plain = bytes.subarray(at, at + 4 * MiB);
         const { bytes: part, ...sealed } = options.vault?.seal(plain) ?? { bytes: plain };
         const code = part.length < stripeBytesMin ? undefined : options.code;
-        const id = code ? stripeIdOf(part, code) : (blake3(Buffer.from(part)).toString('hex') as ChunkId);
+        const id = code ? stripeIdOf(part, code) : (blake3(asBuffer(part)).toString('hex') as ChunkId);
         chunks.set(id, part);
         list.push({ id, length: part.length, ...sealed, ...(code && { isStripe: true }) });
       }
@@ -75,7 +88,7 @@ export const fakeContent = (): ContentStore & {
         if (!part) throw new ShoalError('DAMAGED', `Cannot read chunk ${piece.id}: no copy is left`);
         if (isPieceKeptAs(piece, code)) return piece;
         const { isStripe: _was, ...rest } = piece;
-        const id = code ? stripeIdOf(part, code) : (blake3(Buffer.from(part)).toString('hex') as ChunkId);
+        const id = code ? stripeIdOf(part, code) : (blake3(asBuffer(part)).toString('hex') as ChunkId);
         chunks.set(id, part);
         return { ...rest, id, ...(code && { isStripe: true as const }) };
       });
@@ -91,8 +104,8 @@ export const fakeContent = (): ContentStore & {
       };
       const whole =
         content.kind === 'inline'
-          ? opened(content.iv, content.bytes)
-          : Buffer.concat(
+          ? joined([opened(content.iv, content.bytes)])
+          : joined(
               content.chunks.map(({ id, iv }) => {
                 const found = chunks.get(id);
                 if (!found) throw new ShoalError('DAMAGED', `Cannot read chunk ${id}: no copy is left`);
@@ -100,7 +113,7 @@ export const fakeContent = (): ContentStore & {
               }),
             );
       const part = whole.subarray(options.start ?? 0, options.end ?? whole.length);
-      if (part.length > 0) yield new Uint8Array(part);
+      if (part.length > 0) yield part;
     },
     claim: async () => {},
     keep: async () => {},

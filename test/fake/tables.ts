@@ -15,19 +15,31 @@ import { compareStamps, type Stamp } from '../../proto/stamp.ts';
 
 const compareKeys = (a: string, b: string): number => Buffer.compare(Buffer.from(a), Buffer.from(b));
 
+/** `structuredClone` with a fast path for plain data. */
+const clone = (value) => {
+  if (Object(value) !== value) return value;
+  if (Array.isArray(value)) return value.map(clone);
+  if (value instanceof Uint8Array) return new Uint8Array(value);
+  if (Object.getPrototypeOf(value) !== Object.prototype) return structuredClone(value);
+  const copy = { ...value };
+  for (const key in copy) copy[key] = clone(copy[key]);
+  return copy;
+};
+
 const pageOf = <Row>(rows: ReadonlyMap<string, Row> | undefined, range: TableRange): Page<Row> => {
-  const keys = [...(rows?.keys() ?? [])].sort(compareKeys);
+  const keys = [...(rows?.keys() ?? [])]
+    .filter((key) => key.startsWith(range.prefix ?? ''))
+    .sort(compareKeys);
   if (range.reverse) keys.reverse();
   const sign = range.reverse ? -1 : 1;
   const inside = keys.filter(
     (key) =>
       (range.after === undefined || sign * compareKeys(key, range.after) > 0) &&
-      (range.before === undefined || sign * compareKeys(key, range.before) < 0) &&
-      (range.prefix === undefined || key.startsWith(range.prefix)),
+      (range.before === undefined || sign * compareKeys(key, range.before) < 0),
   );
   const entries = inside
     .slice(0, range.limit)
-    .map((sortKey) => ({ sortKey, row: structuredClone(rows?.get(sortKey) as Row) }));
+    .map((sortKey) => ({ sortKey, row: clone(rows?.get(sortKey) as Row) }));
   return { entries, more: inside.length > entries.length };
 };
 
@@ -55,7 +67,7 @@ export const fakeTables = (): Tables & LedKeys => {
         if (newest && compareStamps(newest, stamp) > 0) return;
         stamps.set(name, stamp);
         if (row === undefined) parts.get(partitionKey)?.delete(sortKey);
-        else part(partitionKey).set(sortKey, structuredClone(row));
+        else part(partitionKey).set(sortKey, clone(row));
       };
       const rows = codec<Row>(schema.name);
       takers.set(schema.name, (partitionKey, { sortKey, value }, stamp) =>
@@ -63,12 +75,12 @@ export const fakeTables = (): Tables & LedKeys => {
       );
       const watched = new Set<string>();
       const self: Rows<Row> = {
-        get: async (partitionKey, sortKey) => structuredClone(parts.get(partitionKey)?.get(sortKey)),
+        get: async (partitionKey, sortKey) => clone(parts.get(partitionKey)?.get(sortKey)),
         put: async (partitionKey, sortKey, row) => write(partitionKey, sortKey, row, nextStamp()),
         async getForPut(partitionKey, sortKey) {
           const stamp = nextStamp();
           return {
-            row: structuredClone(parts.get(partitionKey)?.get(sortKey)),
+            row: clone(parts.get(partitionKey)?.get(sortKey)),
             put: async (row) => write(partitionKey, sortKey, row, nextStamp()),
             stamp: () => stamp,
           };
@@ -128,12 +140,12 @@ export const fakeTables = (): Tables & LedKeys => {
       const parts = new Map<string, Map<string, Row>>();
       groups.set(schema?.name, parts);
       return {
-        get: async (partitionKey, sortKey) => structuredClone(parts.get(partitionKey)?.get(sortKey)),
+        get: async (partitionKey, sortKey) => clone(parts.get(partitionKey)?.get(sortKey)),
         async change(partitionKey, sortKey, next) {
           const rows = parts.get(partitionKey) ?? new Map<string, Row>();
-          const row = next(structuredClone(rows.get(sortKey)));
+          const row = next(clone(rows.get(sortKey)));
           if (row === undefined) rows.delete(sortKey);
-          else rows.set(sortKey, structuredClone(row));
+          else rows.set(sortKey, clone(row));
           parts.set(partitionKey, rows);
           return row;
         },

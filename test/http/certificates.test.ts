@@ -9,17 +9,22 @@ import { connect } from 'node:tls';
 import test from 'ava';
 import { WebSocket, WebSocketServer } from 'ws';
 import { type CertificateSettings, openCertificates } from '../../agent/http/tls/certificates.ts';
-import { issueCertificate } from '../../agent/http/tls/cluster-certificate.ts';
+import { issueCertificate, writeCertificate } from '../../agent/http/tls/cluster-certificate.ts';
 import { dayMs } from '../../proto/units.ts';
 import { startApi } from '../fake/http.ts';
 
-const open = async (t) => {
+const subject = { secret: 'AAAA', names: ['127.0.0.1', 'host.test'] };
+/** Issuing starts a process, so most tests begin with this one on disk. */
+const stored = await issueCertificate(subject, Date.now());
+
+const open = async (t, { isFirstStart = false } = {}) => {
   t.timeout(300_000);
   const directory = await mkdtemp(join(tmpdir(), 'shoal-tls-'));
+  if (!isFirstStart) await writeCertificate(directory, stored);
   const state = {
     nowMs: Date.now(),
     allowHttp: true,
-    settings: { secret: 'AAAA', names: ['127.0.0.1', 'host.test'] } as CertificateSettings,
+    settings: subject as CertificateSettings,
   };
   const reopen = () =>
     openCertificates({ clock: { wallMs: () => state.nowMs }, settings: () => state.settings }, directory);
@@ -75,7 +80,7 @@ test('TLS: one port serves HTTPS, HTTP and WebSockets, and survives what is neit
 });
 
 test('TLS: a cluster secret always gives the same CA, since clients have stored it', async (t) => {
-  const { certificates, directory } = await open(t);
+  const { certificates, directory } = await open(t, { isFirstStart: true });
   t.is(await readFile(join(directory, 'ca.pem'), 'utf8'), String(certificates.ca()));
   t.is(
     new X509Certificate(String(certificates.ca())).fingerprint,

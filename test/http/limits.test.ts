@@ -135,7 +135,7 @@ test('limits: a stop lets a request in work end and takes no new one', async (t)
       return { body: { done: true } };
     }),
   );
-  const answer = fetch(`${api.url}/cluster/v1/wait`);
+  const answer = fetch(`${api.url}/cluster/v1/wait`, { headers: { connection: 'close' } });
   await until('it is in work', () => inWork === 1);
   const stopped = api.stop();
   await t.throwsAsync(fetch(`${api.url}/cluster/v1/wait`));

@@ -4,6 +4,7 @@ import type { Runtime } from '../../agent/runtime/ports.ts';
 import type { Tables } from '../../agent/table/port.ts';
 import { ShoalError } from '../../proto/error.ts';
 import { fakeRuntime } from '../fake/http.ts';
+import { idle } from '../fake/idle.ts';
 import { fakeTables } from '../fake/tables.ts';
 import { type Hook, hookedTables, sharedTables } from './hooked-tables.ts';
 
@@ -244,7 +245,7 @@ test('names: many hosts that ask for one name at once get one owner and plain re
       openThings(
         hookedTables(tables, () => new Promise((resolve) => setImmediate(() => resolve(undefined)))),
         // Patient enough for the first to finish.
-        { ...impatient, timers: { ...impatient.timers, sleep: () => new Promise((r) => setTimeout(r, 50)) } },
+        { ...impatient, timers: { ...impatient.timers, sleep: idle } },
       ).create('s', { id: String(i), name: 'demo' }),
     ),
   );

@@ -230,7 +230,7 @@ test('group: a list is whole, however long it is, and a page reads no further th
     const { body } = await host.call('GET', `/v3/groups?${query}`, { token });
     return { ids: itemsOf(body.groups).map(({ id }) => id), isCut: body.truncated !== undefined };
   };
-  t.deepEqual(await list(''), { ids, isCut: false });
+  t.is(JSON.stringify(await list('')), JSON.stringify({ ids, isCut: false }));
   ranges = 0;
   t.deepEqual(await list(`marker=${ids[5000]}&limit=3`), { ids: ids.slice(5001, 5004), isCut: true });
   t.is(ranges, 1);

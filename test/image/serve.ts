@@ -109,7 +109,7 @@ export const serveImages = async (
         ...Object.fromEntries(new Headers(asked.headers)),
       },
       ...(asked.json === undefined ? {} : { body: JSON.stringify(asked.json) }),
-      ...(asked.bytes === undefined ? {} : { body: Uint8Array.from(asked.bytes) }),
+      ...(asked.bytes === undefined ? {} : { body: asked.bytes }),
     });
   const create = async (fields: Record<string, unknown> = {}, token = 'member:p1'): Promise<View> => {
     const json = { name: 'one', disk_format: 'raw', container_format: 'bare', ...fields };

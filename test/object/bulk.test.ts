@@ -122,12 +122,17 @@ test('bulk upload: what is no archive, or one that nobody may put here, creates 
 
 test('bulk upload: a bzip2 that swells without end is cut off', async (t) => {
   const { call } = await serveObjects(t);
-  const { stdout } = await run('sh', ['-c', 'head -c 400000000 /dev/zero | bzip2 -9'], {
+  // As many zeros as fit in one block.
+  const { stdout } = await run('sh', ['-c', 'head -c 45000000 /dev/zero | bzip2 -9'], {
     encoding: 'buffer',
     maxBuffer: MiB,
   });
   const answer = await call('PUT', '/c?extract-archive=tar.bz2', { body: stdout, headers: json });
-  t.like(await answer.json(), { 'Response Status': '400 Bad Request', 'Number Files Created': 0 });
+  t.like(await answer.json(), {
+    'Response Status': '400 Bad Request',
+    'Response Body': 'Invalid Tar File: not bzip2, or too large a block',
+    'Number Files Created': 0,
+  });
 });
 
 test('names: a percent sign that begins no escape stands for itself, in paths, headers and bulk deletes', async (t) => {

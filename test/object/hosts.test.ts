@@ -7,11 +7,11 @@ import { cluster } from './cluster.ts';
 import { serveObjects } from './serve.ts';
 
 /** Three hosts with real tables, each with its own API; the chunks are one fake that all see. */
-const threeHosts = async (t: ExecutionContext) => {
+const threeHosts = async (t: ExecutionContext, wallMs?: () => number) => {
   const made = await cluster(t);
   const content = fakeContent();
   const services = await Promise.all(
-    made.hosts.map((host) => serveObjects(t, { tables: host.tables, content })),
+    made.hosts.map((host) => serveObjects(t, { tables: host.tables, content, wallMs })),
   );
   const at = (index: number) => {
     const service = services[index % services.length];
@@ -121,15 +121,16 @@ test('hosts: versions written from all sides at once: each that was acknowledged
 });
 
 test('hosts: what expired is removed once, whoever looks, also with a host dead', async (t) => {
-  const { made, at, services } = await threeHosts(t);
+  let nowMs = Date.now();
+  const { made, at, services } = await threeHosts(t, () => nowMs);
   await at(0)('PUT', '/c');
   for (let index = 0; index < 6; index++)
     await at(index)('PUT', `/c/o${index}`, { body: '1', headers: { 'X-Delete-After': '1' } });
   const [, , third] = made.hosts;
   if (third) await made.kill(third, { noticed: true });
   const count = async () => Number((await at(0)('HEAD', '/c')).headers.get('x-container-object-count'));
-  while ((await (await at(0)('GET', '/c')).text()) !== '')
-    await new Promise((resolve) => setTimeout(resolve, 50));
+  nowMs += 2_000;
+  t.is(await (await at(0)('GET', '/c')).text(), '');
   const live = services.slice(0, 2);
   // Two that look at once may leave each other a note for the next look.
   do await Promise.all(live.map(({ objects }) => removeExpired(objects, new AbortController().signal)));

@@ -236,12 +236,14 @@ test('races: of many PUTs with If-None-Match * through one host exactly one succ
 test('races: an upload that another host takes while an expired one is removed stays', async (t) => {
   const { hook, plan } = once();
   const tables = shared(hookedTables(hook));
-  const { call, objects } = await serveObjects(t, { tables });
-  const other = await serveObjects(t, { tables });
+  let nowMs = Date.now();
+  const { call, objects } = await serveObjects(t, { tables, wallMs: () => nowMs });
+  const other = await serveObjects(t, { tables, wallMs: () => nowMs });
   await call('PUT', '/c');
   const past = { 'x-delete-after': '1' };
   await call('PUT', '/c/o', { body: 'old', headers: past });
-  while ((await call('HEAD', '/c/o')).status !== 404) await new Promise((resolve) => setTimeout(resolve, 50));
+  nowMs += 2_000;
+  t.is((await call('HEAD', '/c/o')).status, 404);
   let put = 0;
   plan('object delete', async () => {
     put = (await other.call('PUT', '/c/o', { body: 'new' })).status;

@@ -78,7 +78,7 @@ export const serveObjects = async (
           ...(call.token === null ? {} : { 'X-Auth-Token': call.token ?? 'member:p1' }),
           ...call.headers,
         },
-        ...(call.body === undefined ? {} : { body: Uint8Array.from(Buffer.from(call.body)) }),
+        ...(call.body === undefined ? {} : { body: Buffer.from(call.body) }),
       }),
   };
 };

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import test from 'ava';
@@ -25,7 +26,8 @@ test('codec: plain data comes back as it was', (t) => {
   ];
   for (const value of values) {
     const back = anything.decode(anything.encode(value));
-    if (value instanceof Uint8Array) t.deepEqual(Buffer.from(back as Uint8Array), Buffer.from(value));
+    if (value instanceof Uint8Array) t.is(Buffer.compare(back, value), 0);
+    else if (Array.isArray(value)) t.true(isDeepStrictEqual(back, value), `${value.length} items`);
     else t.deepEqual(back, value);
   }
 });

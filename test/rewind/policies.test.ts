@@ -5,7 +5,6 @@ import { ShoalError } from '../../proto/error.ts';
 import { parseMoment, parsePolicy } from '../../proto/rewind.ts';
 import { dayMs, GiB, hourMs, minuteMs } from '../../proto/units.ts';
 import { untilGone } from '../compute/cloud.ts';
-import { until } from '../until.ts';
 import { openRig } from './rig.ts';
 
 test('policies and times are read, and all else gets one clear error', (t) => {
@@ -233,7 +232,7 @@ test("a backup's point is hidden, repeatable, outlives its server while the run 
   await api.rewind.copies.createServer({ projectId: 'p1', userId: 'u', isAdmin: false }, copy);
   t.deepEqual(await rig.readAll(copy.id), ['old', 'old']);
   cloud.skipRewindTime(hourMs);
-  await until('the lease is over', () => storedPoints().length === 0 || void cloud.skipRewindTime(11_000));
+  await passUntil('the lease is over', () => storedPoints().length === 0);
 });
 
 test('at the limit a manual point is refused, and a rewind replaces the one that would expire first', async (t) => {

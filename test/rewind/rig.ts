@@ -2,7 +2,7 @@
 
 import { boot, clientOf } from '../compute/calls.ts';
 import { callApi, startCloud, untilStatus } from '../compute/cloud.ts';
-import { until } from '../until.ts';
+import { untilSettled } from '../fake/idle.ts';
 
 const noRoom = { vcpus: 8, memoryMiB: 64, diskGiB: 100 };
 
@@ -28,7 +28,7 @@ export const openRig = async (t, { through = undefined, isScheduling = true } = 
   const [ok, cinder, nova] = [must(call), must(caller('/volume/v3')), clientOf(api)];
   const record = (id) => cloud.records.servers.get('p1', id);
   const volumeReaches = (id, status) =>
-    until(
+    untilSettled(
       `volume ${status}`,
       async () => (await cinder('GET', `/volumes/${id}`, undefined, 'admin:p1')).volume.status === status,
     );
@@ -45,7 +45,7 @@ export const openRig = async (t, { through = undefined, isScheduling = true } = 
   };
   const attach = async (id, volumeId, client = nova) => {
     await client.ok('POST', `/servers/${id}/os-volume_attachments`, { volumeAttachment: { volumeId } });
-    await until('the attach', async () =>
+    await untilSettled('the attach', async () =>
       (await record(id)).disks.some((disk) => disk.volumeId === volumeId && disk.state === 'attached'),
     );
   };
@@ -75,7 +75,7 @@ export const openRig = async (t, { through = undefined, isScheduling = true } = 
     },
     async detach(id, volumeId) {
       await nova.ok('DELETE', `/servers/${id}/os-volume_attachments/${volumeId}`);
-      await until(
+      await untilSettled(
         'the detach',
         async () => !(await record(id)).disks.some((disk) => disk.volumeId === volumeId),
       );
@@ -98,6 +98,6 @@ export const openRig = async (t, { through = undefined, isScheduling = true } = 
     storedPoints: () => cloud.disks.stored().filter((name) => /\/(point|backup)-/.test(name)),
     /** Lets the schedulers look, `stepMs` later each time, until it holds. */
     passUntil: (what, holds, stepMs = 11_000) =>
-      until(what, async () => (await holds()) || void cloud.skipRewindTime(stepMs)),
+      untilSettled(what, async () => (await holds()) || void cloud.skipRewindTime(stepMs)),
   };
 };

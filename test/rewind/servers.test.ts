@@ -215,7 +215,7 @@ test('the next host finishes a rewind that stopped between two disks, and the ol
 
   const b = await cloud.addHost('b', { hasFabric: true });
   const killed = a.kill();
-  await cloud.fastForwardUntil('the failover', async () => b.hypervisor.disk.get(id)?.power === 'running');
+  await cloud.expireLeasesUntil('the failover', async () => b.hypervisor.disk.get(id)?.power === 'running');
   await reaches(id, 'ACTIVE');
   t.is(b.hypervisor.disk.get(id).starts, 1);
   t.deepEqual(await readAll(id), ['old', 'old']);

@@ -3,7 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
 import { exportEvents } from '../../agent/volume/api/serve-export.ts';
-import { hurriedRuntime, openCluster } from './serve.ts';
+import { hurriedRuntime } from '../fake/idle.ts';
+import { openCluster } from './serve.ts';
 
 const openExport = (host, volume, socketPath, signal?) =>
   fetch(`${host.url}/cluster/v1/admin/volume-exports`, {

@@ -2,8 +2,9 @@ import { setImmediate as nextTick } from 'node:timers/promises';
 import test from 'ava';
 import { volumes } from '../../agent/volume/model/collections.ts';
 import { minuteMs } from '../../proto/units.ts';
+import { hurriedRuntime } from '../fake/idle.ts';
 import { until } from '../until.ts';
-import { caller, hurriedRuntime, openCluster } from './serve.ts';
+import { caller, openCluster } from './serve.ts';
 
 const times = (count, make) => Promise.all(Array.from({ length: count }, (_, index) => make(index)));
 const statuses = (answers) => answers.map(({ status }) => status).sort();

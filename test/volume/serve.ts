@@ -9,28 +9,15 @@ import { openStore } from '../../agent/volume/model/store.ts';
 import { openVolumes, type VolumeService } from '../../agent/volume/open-volumes.ts';
 import { fakeDisks } from '../fake/disks.ts';
 import { fakeRuntime, startApi } from '../fake/http.ts';
+import { untilSettled } from '../fake/idle.ts';
 import { fakeTables } from '../fake/tables.ts';
 import { serveImages } from '../image/serve.ts';
 import { hostId } from '../membership/fake-network.ts';
 import { serveObjects } from '../object/serve.ts';
 import { testMembers } from '../table/network.ts';
-import { until } from '../until.ts';
 
 export const MiB = 2 ** 20;
 export const caller = { projectId: 'p1', userId: 'u-p1', isAdmin: false };
-
-/** Its waits are shorter by `speed`, and its wall clock is ahead by `aheadMs`. */
-export const hurriedRuntime = (speed: number, aheadMs = 0) => {
-  const { clock, timers, ...rest } = fakeRuntime();
-  return {
-    ...rest,
-    clock: { wallMs: () => clock.wallMs() + aheadMs, monotonicMs: () => clock.monotonicMs() * speed },
-    timers: {
-      after: (ms, work) => timers.after(ms / speed, work),
-      sleep: (ms, signal) => timers.sleep(ms / speed, signal),
-    },
-  };
-};
 
 const intercepted = (target, names: string[], before) => ({
   ...target,
@@ -111,7 +98,7 @@ export const openCluster = async (t, formatLevel?: number) => {
     };
     const show = async (kind, id, options?) => (await ok('GET', `/${kind}s/${id}`, undefined, options))[kind];
     const reach = (kind, id, status, options?) =>
-      until(`${kind} is ${status}`, async () => {
+      untilSettled(`${kind} is ${status}`, async () => {
         const found = await show(kind, id, options);
         if (found.status !== status && found.status.startsWith('error'))
           throw new Error(`${kind} is ${found.status}`);
@@ -193,7 +180,7 @@ export const openCluster = async (t, formatLevel?: number) => {
   /** Waits for that state, because an audit is no snapshot, and a host that lost its job cleans up a moment later. */
   const assertTidy = async () => {
     let found = await audit();
-    await until(
+    await untilSettled(
       'nothing is left over',
       async () => {
         found = await audit();

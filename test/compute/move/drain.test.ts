@@ -1,7 +1,7 @@
 /** Drain and maintenance of a host's servers, on fake hypervisors and disks. */
 import test from 'ava';
 import { ShoalError } from '../../../proto/error.ts';
-import { until } from '../../until.ts';
+import { untilSettled } from '../../fake/idle.ts';
 import { createServer, startCloud, untilGone, untilStatus } from '../cloud.ts';
 
 const admin = { token: 'admin:p1', headers: { 'openstack-api-version': 'compute 2.80' } };
@@ -45,7 +45,7 @@ const setUp = async (t, { count = 1, localCount = 0, policy = undefined, spare =
   const hostsOf = () => Promise.all(ids.map(async (id) => (await cloud.records.servers.get('p1', id))?.host));
   /** Waits as `--wait` does, and gives the servers that are left. */
   const settled = () =>
-    until('nothing moves', async () => {
+    untilSettled('nothing moves', async () => {
       cloud.skipTime(1_000);
       const { servers } = await upkeep.movesOf(a.id);
       const left = servers.map(({ name, state, reason }) => `${name} ${state}: ${reason}`);
@@ -66,7 +66,7 @@ test('maintenance: four servers move at a time, in the state that they had, and 
   let sends = 0;
   a.hypervisor.onStep = (step) => (step === 'send' && ++sends ? sending.promise : undefined);
   await upkeep.begin(a.id, 'ada');
-  await until('four at once', () => sends >= 4);
+  await untilSettled('four at once', () => sends >= 4);
   const { servers } = await upkeep.movesOf(a.id);
   t.is(servers.filter(({ state }) => state === 'moving').length, 4);
   sending.resolve();
@@ -98,7 +98,7 @@ test('maintenance: one host at a time, which takes no new server and no failover
 
   const [id] = b.hypervisor.disk.keys();
   await b.kill();
-  await cloud.fastForwardUntil('the failover finds no host', async () =>
+  await cloud.expireLeasesUntil('the failover finds no host', async () =>
     /in maintenance/.test((await cloud.records.servers.get('p1', id)).move?.problem ?? ''),
   );
   t.deepEqual(await end(), []);
@@ -126,7 +126,7 @@ test('drain: a migration that keeps failing is reported with its reason, and is 
   cloud.setState(a.id, 'draining');
   t.regex(String(await settled()), /^s0 blocked: .*the wire broke/);
   a.hypervisor.onStep = () => undefined;
-  await until('it has moved', async () => {
+  await untilSettled('it has moved', async () => {
     cloud.skipTime(1_000);
     return (await hostsOf())[0] === b.id;
   });

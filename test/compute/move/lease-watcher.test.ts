@@ -1,7 +1,7 @@
 import test from 'ava';
 import { noLease } from '../../../agent/compute/lease/lease.ts';
 import { startLeaseWatcher } from '../../../agent/compute/lease/watcher.ts';
-import { recordingRuntime } from '../../peer/cluster.ts';
+import { hurriedRuntime } from '../../fake/idle.ts';
 import { until } from '../../until.ts';
 
 test('lease watcher: leases are read while the list of removed hosts is slow', async (t) => {
@@ -11,7 +11,7 @@ test('lease watcher: leases are read while the list of removed hosts is slow', a
     { hostId: 'b', state: 'dead' },
   ];
   const watcher = startLeaseWatcher({
-    ...recordingRuntime(),
+    runtime: hurriedRuntime(100),
     members: { self: 'a', list: () => hosts },
     leases: { get: async () => ({ ...noLease, renewals: ++calls.reads }) },
     isEnabled: () => true,

@@ -169,10 +169,10 @@ test('failover: without room the server says so, starts when there is some, and 
     ['If it fails, the other hosts have no room for 1 of its servers'],
   );
   await a.kill();
-  await cloud.fastForwardUntil('no room', async () => (await showServer(api, id)).status === 'ERROR');
+  await cloud.expireLeasesUntil('no room', async () => (await showServer(api, id)).status === 'ERROR');
   t.regex((await showServer(api, id)).fault.message, /No valid host.*lack memory.*as soon as/);
   const c = await cloud.addHost('c', { hasFabric: true });
-  await cloud.fastForwardUntil('the failover', async () => guestOn(c)?.power === 'running');
+  await cloud.expireLeasesUntil('the failover', async () => guestOn(c)?.power === 'running');
   t.is((await reaches('ACTIVE')).fault, undefined);
   t.like(await c.network.ports.ofDevice(id), [{ hostId: c.id }]);
   await until('the record', async () => String(await history()) === 'evacuation a to c: done');
@@ -195,7 +195,7 @@ test('failover: a server stays in its zone', async (t) => {
   const setting = { fields: { availability_zone: 'zone-1' }, spare: { zone: 'zone-2' } };
   const { cloud, a, api, id } = await setUp(t, setting);
   await a.kill();
-  await cloud.fastForwardUntil('no room', async () => (await showServer(api, id)).status === 'ERROR');
+  await cloud.expireLeasesUntil('no room', async () => (await showServer(api, id)).status === 'ERROR');
   t.regex((await showServer(api, id)).fault.message, /another zone/);
 });
 
@@ -207,10 +207,10 @@ for (const [name, setting] of Object.entries({
     const { cloud, a, b, api, id, act, reaches, guestOn } = await setUp(t, setting);
     await a.kill();
     let passes = 0;
-    await cloud.fastForwardUntil('the lease has long expired', async () => ++passes > 130);
+    await cloud.expireLeasesUntil('the lease has long expired', async () => ++passes > 13);
     t.is((await showServer(api, id)).status, 'UNKNOWN');
     t.is((await act({ evacuate: { host: 'b' } })).status, 200);
-    await cloud.fastForwardUntil('the evacuation', async () => guestOn(b)?.power === 'running');
+    await cloud.expireLeasesUntil('the evacuation', async () => guestOn(b)?.power === 'running');
     await reaches('ACTIVE');
   });
 

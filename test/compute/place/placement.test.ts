@@ -119,7 +119,7 @@ test('groups: a failover keeps members apart, and moves those with affinity to o
     Promise.all(servers.map(async ({ id }) => (await admin.get(`/servers/${id}`)).server));
   const stranded = apart.active.filter((server) => hostOf(server) === lost);
   await dying.kill();
-  await cloud.fastForwardUntil('the failover', async () => {
+  await cloud.expireLeasesUntil('the failover', async () => {
     const moved = (await now(together.active)).every(
       (server) => server.status === 'ACTIVE' && hostOf(server) !== lost,
     );

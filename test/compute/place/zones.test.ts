@@ -34,7 +34,7 @@ const withHosts = async (t, failureZones, options = {}) => {
     async failOver(server) {
       const now = async () => (await admin.get(`/servers/${server.id}`)).server;
       await hosts[hostOf(server)].kill();
-      await cloud.fastForwardUntil('the failover', async () => {
+      await cloud.expireLeasesUntil('the failover', async () => {
         const seen = await now();
         return seen.status === 'ERROR' || (seen.status === 'ACTIVE' && hostOf(seen) !== hostOf(server));
       });

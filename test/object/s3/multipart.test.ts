@@ -7,7 +7,9 @@ import { MiB } from '../../../proto/units.ts';
 import { fakeContent } from '../../fake/content.ts';
 import { type ServedS3, serveS3, text, texts } from './serve.ts';
 
-const md5 = (bytes: Uint8Array): Buffer => createHash('md5').update(bytes).digest();
+const md5s = new WeakMap<Uint8Array, Buffer>();
+const md5 = (bytes: Uint8Array): Buffer =>
+  md5s.get(bytes) ?? md5s.set(bytes, createHash('md5').update(bytes).digest()).get(bytes);
 const crc32Of = (bytes: Uint8Array): string => {
   const four = Buffer.alloc(4);
   four.writeUInt32BE(crc32(bytes));
@@ -43,6 +45,8 @@ const uses = ({ content }: ServedS3): number =>
   [...content.users.values()].reduce((sum, users) => sum + users.size, 0);
 
 const [a, b, c] = [randomBytes(5 * MiB), randomBytes(5 * MiB), randomBytes(100)];
+/** For a part that need not have S3's least size, but arrives in several pieces. */
+const medium = randomBytes(200_000);
 
 test('parts that came in any order are one object, with S3’s ETag and no byte moved', async (t) => {
   const served = await serveS3(t);
@@ -103,10 +107,10 @@ test('parts that were not meant, replaced or aborted give their room back, and s
   const { call } = served;
   await call('PUT', '/reef');
   const id = await begin(served);
-  await put(served, id, 1, b);
+  await put(served, id, 1, medium);
   await put(served, id, 1, a);
   await put(served, id, 2, c);
-  await put(served, id, 9, b);
+  await put(served, id, 9, medium);
   t.is(
     text(
       (
@@ -122,7 +126,7 @@ test('parts that were not meant, replaced or aborted give their room back, and s
   t.true((await call('GET', '/reef/big')).bytes.equals(Buffer.concat([a, c])));
   t.is(uses(served), 3);
   const other = await begin(served);
-  await put(served, other, 1, b);
+  await put(served, other, 1, medium);
   t.is((await call('DELETE', `/reef/big?uploadId=${other}`)).status, 204);
   t.is((await call('DELETE', `/reef/big?uploadId=${other}`)).code, 'NoSuchUpload');
   t.is(uses(served), 3);
@@ -300,7 +304,7 @@ test('a part is not copied from an object that goes before its chunks have anoth
       headers: { 'x-amz-copy-source': '/reef/source' },
     });
   const usersOf = () => [...content.users.values()].reduce((sum, users) => sum + users.size, 0);
-  meanwhile = () => call('PUT', '/reef/source', { body: b });
+  meanwhile = () => call('PUT', '/reef/source', { body: medium });
   t.is((await copy()).code, 'SlowDown');
   meanwhile = () => call('DELETE', '/reef/source');
   t.is((await copy()).code, 'SlowDown');
@@ -354,7 +358,7 @@ test('a part that races with the abort, and completions that race, leave nothing
   for (let round = 0; round < 5; round++) {
     const id = await begin(served);
     await Promise.all([
-      put(served, id, 1, b),
+      put(served, id, 1, medium),
       put(served, id, 2, c),
       served.call('DELETE', `/reef/big?uploadId=${id}`),
     ]);

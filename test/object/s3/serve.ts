@@ -148,20 +148,22 @@ export const serveS3 = async (
         ...(isDeletion && { 'content-md5': md5(asked.body ?? '') }),
         ...asked.headers,
       },
-      ...(asked.body === undefined ? {} : { body: Uint8Array.from(Buffer.from(asked.body)) }),
+      body: typeof asked.body === 'string' ? Buffer.from(asked.body) : asked.body,
     });
     const bytes = Buffer.from(await answer.arrayBuffer());
-    const said = bytes.toString();
-    const isXml = answer.headers.get('content-type') === 'application/xml' && said.startsWith('<?xml');
+    const isXml =
+      answer.headers.get('content-type') === 'application/xml' && String(bytes).startsWith('<?xml');
     return {
       status: answer.status,
       headers: answer.headers,
       bytes,
-      text: said,
-      get xml() {
-        return parseXml(said);
+      get text() {
+        return String(bytes);
       },
-      code: isXml && answer.status >= 300 ? text(parseXml(said), 'Code') : undefined,
+      get xml() {
+        return parseXml(String(bytes));
+      },
+      code: isXml && answer.status >= 300 ? text(parseXml(String(bytes)), 'Code') : undefined,
     };
   };
   return {
