@@ -14,9 +14,12 @@ import { codes } from '../../proto/policy.ts';
 import { KiB } from '../../proto/units.ts';
 import { startCluster } from '../chunk/cluster.ts';
 import { pieces } from '../conform/content.ts';
+import { useVirtualTime } from '../fake/steady-time.ts';
 import { until } from '../until.ts';
 import { cluster as tableCluster } from './cluster.ts';
 import { type Agent, facts, joinedParts, openAgent, putPart, uploadOf } from './mortal.ts';
+
+useVirtualTime(test);
 
 const { signal } = new AbortController();
 const project = 'p1';
