@@ -43,6 +43,7 @@ export const openAccessLog = (
   const troubled = new Set<string>();
   let dropped = 0;
   let toldAtMs = Number.NEGATIVE_INFINITY;
+  let lookedAtMs = 0;
   let cancelWrite: (() => void) | undefined;
   let cancelLook: (() => void) | undefined;
 
@@ -73,16 +74,16 @@ export const openAccessLog = (
   const dueMs = ({ sinceMs, bytes }: Waiting): number =>
     bytes >= accessLogObjectBytes ? 0 : sinceMs + periodMs;
 
-  /** For what is not due yet; what was due and could not be delivered waits for the next look. */
+  /** For what was not due at the last look; what was due and could not be delivered waits for the next look. */
   const arm = (): void => {
     if (cancelLook) return;
     const nowMs = clock.wallMs();
     const next = spool
       .waiting()
       .map(dueMs)
-      .filter((atMs) => atMs > nowMs);
+      .filter((atMs) => atMs > Math.min(lookedAtMs, nowMs));
     if (next.length === 0) return;
-    cancelLook = timers.after(Math.min(...next, nowMs + periodMs) - nowMs, () => {
+    cancelLook = timers.after(Math.max(0, Math.min(...next, nowMs + periodMs) - nowMs), () => {
       cancelLook = undefined;
       worker.poke();
     });
@@ -111,7 +112,8 @@ export const openAccessLog = (
     {
       runtime: context.runtime,
       async reconcile(signal) {
-        const due = spool.waiting().filter((one) => dueMs(one) <= clock.wallMs());
+        lookedAtMs = clock.wallMs();
+        const due = spool.waiting().filter((one) => dueMs(one) <= lookedAtMs);
         if (due.length > 0) await spool.write(clock.wallMs());
         for (const { log: of, sinceMs } of due) {
           signal.throwIfAborted();

@@ -1,8 +1,10 @@
 /** Server access logs through the door of S3: what is set, what is written, and what of it survives. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
+import { accessLogRetryMs } from '../../../agent/object/limits.ts';
 import { memoryKeyValue } from '../../../agent/store/memory-key-value.ts';
 import { fakeContent } from '../../fake/content.ts';
+import { until } from '../../until.ts';
 import { cluster } from '../cluster.ts';
 import { type ServedS3, serveS3, text, texts } from '../s3/serve.ts';
 
@@ -222,6 +224,13 @@ test('a bucket that is not logged writes nothing, nor does one after its logging
   await call('PUT', '/reef/b', { body: 'x' });
   await sleep(200);
   t.deepEqual(await names(served), before);
+});
+
+test('a line that falls due before its timer is set does not wait for the next retry', async (t) => {
+  let nowMs = Date.now();
+  const served = await open(t, { logPeriodMs: 1, wallMs: () => ++nowMs });
+  await served.call('PUT', '/reef/a', { body: 'x' });
+  await until('it is delivered', async () => (await names(served)).length > 0, accessLogRetryMs / 6);
 });
 
 /** Two agents over the same rows: hosts of one cluster, or one before and after its end. */
