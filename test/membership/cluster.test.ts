@@ -1,13 +1,12 @@
 import test from 'ava';
 import type { HostId } from '../../proto/ids.ts';
 import { secondMs } from '../../proto/units.ts';
+import { deaths, lossKillsNobody, newsSpreadsWithin } from './cluster-checks.ts';
 import { hostNamed, seeded, swimWorld } from './swim-world.ts';
 
 /** Does everyone who lives hold the same of everyone? */
 const converged = (world: ReturnType<typeof swimWorld>, living: readonly HostId[]): boolean =>
   new Set(living.map((host) => world.core(host).digest)).size === 1;
-const deaths = (world: ReturnType<typeof swimWorld>): HostId[] =>
-  world.events.filter(({ event }) => event.fact.state === 'dead').map(({ event }) => event.fact.host);
 
 test('cluster: hosts that know one other host each come to know all', (t) => {
   const world = swimWorld({ hosts: 50, seed: 4 });
@@ -20,25 +19,13 @@ test('cluster: hosts that know one other host each come to know all', (t) => {
   t.true(world.hosts.every((host) => world.seen(host).every((state) => state === 'alive')));
 });
 
-test('cluster: 1,000 hosts learn of a join within 2.2 s and of a death within 2.2 s of its discovery', (t) => {
-  const world = swimWorld({ hosts: 1_000, seed: 5 });
-  world.startTogether(3 * secondMs);
-  const joinedMs = world.nowMs;
-  world.start(hostNamed(1_000), [hostNamed(17)]);
-  world.run(2.2 * secondMs);
-  const told = world.events.filter(({ event }) => event.fact.host === hostNamed(1_000) && !event.own);
-  t.is(
-    told.length,
-    1_000,
-    `all knew after ${told.at(-1) ? (told.at(-1)?.atMs ?? 0) - joinedMs : 'never'} ms`,
-  );
-  world.events.length = 0;
-  world.kill(hostNamed(3));
-  world.run(25 * secondMs);
-  const dead = world.events.filter(({ event }) => event.fact.state === 'dead');
-  t.is(dead.length, 1_000);
-  t.true((dead.at(-1)?.atMs ?? Infinity) - (dead[0]?.atMs ?? 0) < 2.2 * secondMs);
-});
+// More hosts than facts fit in one message.
+test(
+  'cluster: 520 hosts learn of a join within 2 s and of a death within 2 s of its discovery',
+  newsSpreadsWithin,
+  520,
+  2_000,
+);
 
 test('cluster: what a host sends in quiet times does not grow with the cluster', (t) => {
   const rates = [10, 100, 500].map((hosts) => {
@@ -54,12 +41,7 @@ test('cluster: what a host sends in quiet times does not grow with the cluster',
   );
 });
 
-test('cluster: 15 % loss kills nobody', (t) => {
-  const world = swimWorld({ hosts: 50, seed: 7, loss: 0.15 });
-  world.startTogether();
-  world.run(300 * secondMs);
-  t.deepEqual(deaths(world), []);
-});
+test('cluster: 15 % loss kills nobody', lossKillsNobody, 100 * secondMs);
 
 test('cluster: a host that most others cannot reach stays alive through helpers', (t) => {
   const world = swimWorld({ hosts: 20, seed: 8 });

@@ -1,4 +1,5 @@
 import test from 'ava';
+import { lossKillsNobody, newsSpreadsWithin } from './cluster-checks.ts';
 import {
   measureCost,
   measureOneWayCuts,
@@ -63,3 +64,12 @@ test.serial(
     t.true(ever <= 3, `${ever}`);
   },
 );
+
+test.serial(
+  'scale: 1,000 hosts learn of a join and of a death within 2.2 s',
+  newsSpreadsWithin,
+  1_000,
+  2_200,
+);
+
+test.serial('scale: 15 % loss for five minutes kills nobody', lossKillsNobody, 300_000);
