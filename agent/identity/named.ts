@@ -157,8 +157,8 @@ export const openNamed = <Row extends Named>(
     },
     async create(scope, row) {
       const tag = nonce();
-      await places.change(row.id, '', (current) => current ?? scope);
       await claim(scope, row);
+      await places.change(row.id, '', (current) => current ?? scope);
       const after = await records.change(scope, row.id, (current) => current ?? { tag, row });
       if (after?.tag !== tag) throw taken(row, scope);
     },

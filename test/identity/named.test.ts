@@ -60,6 +60,13 @@ test('names: taken in any case, free again after a delete or a rename', async (t
   t.is(await things.scopeOf('2'), undefined);
 });
 
+test('names: a creation that is refused for its name leaves no row behind', async (t) => {
+  const things = openThings(fakeTables());
+  await things.create('s', { id: '1', name: 'demo' });
+  await t.throwsAsync(things.create('s', { id: '2', name: 'demo' }), { code: 'CONFLICT' });
+  t.is(await things.scopeOf('2'), undefined);
+});
+
 test('names: a change of case alone is no rename', async (t) => {
   const things = openThings(fakeTables());
   await things.create('s', { id: '1', name: 'demo' });
