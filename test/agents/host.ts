@@ -8,10 +8,15 @@ import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { diskProcessIds, signalProcess } from '../../agent/disk/process/run-directory.ts';
+import { openGuard } from '../../agent/hypervisor/guard.ts';
+import { openKernel } from '../../agent/network/fabric/system/kernel.ts';
 import { agentEnv, agentFlags } from '../../cli/command/agent.ts';
 import { takePorts } from '../ports.ts';
 import { until } from '../until.ts';
 import { connectCalls } from './calls.ts';
+import { openClock } from './clock.ts';
+import { type FileSystem, openLoopDisk } from './loop-disk.ts';
+import { markProcesses, textOf } from './processes.ts';
 
 const run = promisify(execFile);
 const stopMsMax = 15_000;
@@ -33,6 +38,10 @@ export interface HostSettings {
   readonly capacityBytes?: number;
   /** Its data lies on a file system of its own of this size, so that it can be full. */
   readonly diskBytes?: number;
+  /** Puts that file system on a loop device, where `cutPower` loses what was not synced. Default: in memory. */
+  readonly fileSystem?: FileSystem;
+  /** It has a wall clock of its own. */
+  readonly hasClock?: boolean;
   /** Default: `rehearsal`, and a zone of its own. */
   readonly profile?: string;
   readonly zone?: string;
@@ -52,16 +61,24 @@ export const makeHost = async (settings: HostSettings, ended = (_host, _how: str
   const [dataDir, filler, logFile] = [join(home, 'data'), join(home, 'filler'), `${home}.log`];
   const apiUrl = `http://${place.address}:${place.port}`;
   mkdirSync(home, { recursive: true, mode: 0o700 });
-  if (diskBytes !== undefined)
+  const disk = settings.fileSystem && (await openLoopDisk(home, settings.fileSystem, diskBytes));
+  if (diskBytes !== undefined && !disk)
     await run('mount', ['-t', 'tmpfs', '-o', `size=${diskBytes},mode=0700`, `shoal-test-${index}`, home]);
-  mkdirSync(dataDir, { recursive: true, mode: 0o700 });
+  // On a loop disk, creating it durably is a part of what is tested.
+  if (!disk) mkdirSync(dataDir, { recursive: true, mode: 0o700 });
+  const processes = markProcesses();
+  // A guest that outlives an interrupted test would hold the loop device.
+  const cancelKill = disk && processes.killAfterExit();
+  const clock = settings.hasClock ? openClock(`${home}.clock`) : undefined;
+  const prefix = [...processes.prefix, ...place.prefix, ...(clock?.prefix ?? [])];
+  let canStart = true;
   let child: ChildProcess | undefined;
   let calls: ReturnType<typeof connectCalls> | undefined;
   let [isPaused, isEndAsked, isPowered] = [false, false, false];
 
   /** This tree's code runs with the CLI's flags, so that the agent's memory bounds are tested too. */
   const node = (tree: string, ...words: string[]): [string, string[]] => {
-    const [first, ...rest] = [...place.prefix, process.execPath, ...(tree === current ? agentFlags : [])];
+    const [first, ...rest] = [...prefix, process.execPath, ...(tree === current ? agentFlags : [])];
     return [first, [...rest, ...words]];
   };
   const main = (tree: string, ...words: string[]) =>
@@ -81,8 +98,31 @@ export const makeHost = async (settings: HostSettings, ended = (_host, _how: str
       .then((ready) => ready || sleep(100, false));
   };
 
+  /** Leaves the data directory as the cut has left it, which `halt` would not. */
+  const cutDisk = async (): Promise<void> => {
+    const networkFolder = openKernel(dataDir).folderOf('');
+    host.freeze();
+    await disk.cutPower(async () => void (await Promise.all([host.kill(), processes.kill()])));
+    // A reboot empties /run.
+    rmSync(networkFolder, { recursive: true, force: true });
+    await openGuard({}, join(dataDir, 'machines')).setPermits({ term: 0, untilMs: 0, machines: {} });
+    canStart = true;
+  };
+  const killAndHalt = async (): Promise<void> => {
+    const killed = host.kill();
+    host.signalDiskProcesses('SIGKILL');
+    await killed;
+    if (isPowered) await command(current, 'halt', '--kill');
+    isPowered = false;
+  };
+
   const host = {
     ...{ index, name, dataDir, logFile, apiUrl, hasOwnDisk: diskBytes !== undefined },
+    /** The source tree that it starts from by default. */
+    release: current,
+    clock,
+    processIds: processes.list,
+    programs: (): string[] => processes.list().map((pid) => textOf(`/proc/${pid}/comm`).trim()),
     get hostId(): string {
       return stored('config.json').hostId;
     },
@@ -105,11 +145,13 @@ export const makeHost = async (settings: HostSettings, ended = (_host, _how: str
         ...(capacityBytes ? ['--capacity', String(capacityBytes)] : []),
       ),
     /** Starts the agent unless it runs, and does not wait for it. */
-    launch(tree = current): void {
-      if (child) return;
+    launch(tree = host.release): void {
+      if (child || !canStart) return;
       const log = openSync(logFile, 'a');
       child = spawn(...(program ? node(current, program, dataDir) : main(tree, 'run')), {
         stdio: program ? ['ignore', 'inherit', 'inherit', 'ipc'] : ['ignore', log, log],
+        // In a session of its own, as under systemd. The scheduler shares a busy machine out by session.
+        detached: Boolean(disk),
         env: agentEnv(),
       });
       closeSync(log);
@@ -121,7 +163,7 @@ export const makeHost = async (settings: HostSettings, ended = (_host, _how: str
       });
     },
     /** Resolves when the agent is ready. */
-    async start(tree = current): Promise<void> {
+    async start(tree = host.release): Promise<void> {
       host.launch(tree);
       await (calls ?? until(`${name} is ready`, isReady));
     },
@@ -139,14 +181,15 @@ export const makeHost = async (settings: HostSettings, ended = (_host, _how: str
       clearTimeout(timer);
     },
     kill: () => host.stop('SIGKILL'),
-    /** Ends the agent and, with `halt --kill`, every process that it has left. */
-    async cutPower(): Promise<void> {
-      const killed = host.kill();
-      host.signalDiskProcesses('SIGKILL');
-      await killed;
-      if (isPowered) await command(current, 'halt', '--kill');
-      isPowered = false;
+    /** Stops all its processes, as the first step of a power cut on a loop disk. */
+    freeze(): void {
+      [isEndAsked, canStart] = [true, false];
+      processes.signal('SIGSTOP');
     },
+    /** Ends the agent and every process that it has left. A loop disk also loses what was not synced. */
+    cutPower: disk ? cutDisk : killAndHalt,
+    /** Writes its own file system back, and no other. */
+    syncDisk: () => run('sync', ['--file-system', home]),
     halt: () => command(current, 'halt'),
     diskProcessIds: () => diskProcessIds(dataDir),
     signalDiskProcesses(signal: NodeJS.Signals): void {
@@ -174,9 +217,11 @@ export const makeHost = async (settings: HostSettings, ended = (_host, _how: str
     freeDisk: () => rmSync(filler, { force: true }),
     /** Cuts the power and unmounts its own disk. */
     async close(): Promise<void> {
-      host.freeDisk();
-      await host.cutPower().finally(async () => {
-        if (host.hasOwnDisk && existsSync(home)) await run('umount', [home]).catch(() => {});
+      if (canStart) host.freeDisk();
+      canStart = false;
+      await killAndHalt().finally(async () => {
+        if (disk) await processes.kill().then(cancelKill).then(disk.unmount);
+        else if (host.hasOwnDisk && existsSync(home)) await run('umount', [home]).catch(() => {});
       });
     },
   };

@@ -15,15 +15,17 @@ const least = { put: 20, get: 50, set: 10 };
 withNamespaces('chaos: a minute of faults loses nothing, and all is whole again afterwards', async (t) => {
   t.timeout(600_000);
   const report = await runChaos({
-    ...{ hosts: 3, seconds: 50, seed, plan: 'mixed' },
+    hosts: 3,
+    seconds: 50,
+    seed,
     least,
     work: { workers: 3, pauseMs: 60, bytesMax: 150 * 1_024 ** 2 },
-    nemesis: { replaceEveryMs: 60_000, holdMs: [1_000, 5_000], restMs: [500, 2_000] },
+    nemesis: { plan: 'mixed', holdMs: [1_000, 5_000], restMs: [500, 2_000] },
     say: (line) => t.log(line),
   });
   t.log(`faults: ${[...report.faults].map(([kind, count]) => `${count} ${kind}`).join(', ')}`);
   const words = report.violations.map(({ about, what }) => `${about}: ${what}`);
-  t.deepEqual(words, [], `see ${report.directory}\n${report.timelines.flat().join('\n')}`);
+  t.deepEqual(words, [], `see ${report.directory}`);
   for (const [kind, count] of Object.entries(least))
     t.true((report.operations.get(`${kind} ok`) ?? 0) >= count, `users got something done: ${kind}`);
   t.true([...report.faults.values()].reduce((sum, count) => sum + count, 0) >= 3);

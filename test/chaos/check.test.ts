@@ -1,8 +1,9 @@
 /** The judge, judged: histories with one thing wrong are caught, odd but honest ones are not. */
 import test from 'ava';
-import { checkHistory, timelineOf } from './check.ts';
+import { checkActivity, checkHistory, checkResources, timelineOf } from './check.ts';
 import { contentOf, versionOf } from './content.ts';
 import type { Entry, Outcome } from './history.ts';
+import { openRecords } from './workloads/records.ts';
 
 type Word = readonly [kind: string, at: number, more: Readonly<Record<string, unknown>>];
 
@@ -186,4 +187,30 @@ test('content: one changed, missing or moved byte is seen', (t) => {
   ]);
   t.is(versionOf(swapped), undefined);
   t.is(versionOf(bytes.subarray(0, 299_999)), undefined);
+});
+
+test('checkers: a boot must find what any earlier boot has synced', (t) => {
+  const lossesOf = (...lines) => {
+    const records = openRecords();
+    for (const line of lines) records.read(`records ${line[0].repeat(36)}${line.slice(1)}.\n`);
+    return records.losses();
+  };
+  const first = ['a found 0', 'a synced 7'];
+  const loss = ['boot 2 found 6 of 7 synced records'];
+  t.deepEqual(lossesOf(...first, 'b found 7', ...first, 'c found 8'), []);
+  t.deepEqual(lossesOf(...first, 'b found 6', 'b synced 9'), loss);
+  t.deepEqual(lossesOf(...first, 'b synced 7'), loss, 'its first line was torn');
+  t.deepEqual(lossesOf('a found 0', 'b found 6', 'a synced 7'), loss, 'the old boot wrote on');
+});
+
+test('checkers: a lost or revived resource is caught, unless its deletion got no answer', (t) => {
+  const made = ['present', 'absent', 'either'].map((expected, id) => ({ id, name: expected, expected }));
+  t.deepEqual(checkResources(made, []), { lost: ['present (0)'], undeleted: [] });
+  t.deepEqual(checkResources(made, made), { lost: [], undeleted: ['absent (1)'] });
+});
+
+test('checkers: a workload that got nothing acknowledged is caught', (t) => {
+  t.deepEqual(checkActivity(new Map(Object.entries({ objects: 1, backups: 0 }))), [
+    'no backups were acknowledged',
+  ]);
 });

@@ -150,6 +150,31 @@ export const checkHistory = (
   ...checkNames(entries, found),
 ];
 
+export interface Resource {
+  readonly id: string;
+  readonly name: string;
+  /** `either` after a deletion that got no answer. */
+  expected: 'present' | 'absent' | 'either';
+}
+
+export const checkResources = (
+  made: readonly Resource[],
+  listed: readonly Pick<Resource, 'id' | 'name'>[],
+) => {
+  const names = new Map(listed.map(({ id, name }) => [id, name]));
+  const label = ({ name, id }: Resource): string => `${name} (${id})`;
+  return {
+    lost: made
+      .filter(({ id, name, expected }) => expected === 'present' && names.get(id) !== name)
+      .map(label),
+    undeleted: made.filter(({ id, expected }) => expected === 'absent' && names.has(id)).map(label),
+  };
+};
+
+/** A workload that got nothing acknowledged has proved nothing. */
+export const checkActivity = (acknowledged: ReadonlyMap<string, number>): string[] =>
+  [...acknowledged].filter(([, count]) => count === 0).map(([name]) => `no ${name} were acknowledged`);
+
 /** What happened to it, with the faults in between. */
 export const timelineOf = (
   about: string,

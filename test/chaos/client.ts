@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { parse } from 'yaml';
 import type { AgentHost } from '../agents/host.ts';
+import type { Outcome } from './history.ts';
 
 const callMsMax = 20_000;
 
@@ -15,6 +16,16 @@ export interface Answered {
   /** Nobody took the call: it surely did nothing. */
   readonly isRefused: boolean;
 }
+
+/** Refusals leave nothing behind; what ended in between may have happened. */
+export const outcomeOf = ({ status, isRefused }: Answered): Outcome =>
+  isRefused
+    ? 'failed'
+    : status >= 200 && status < 300
+      ? 'ok'
+      : status === 0 || status >= 500 || status === 408
+        ? 'unknown'
+        : 'failed';
 
 /** Whom to ask. */
 export type Door = Pick<AgentHost, 'name' | 'apiUrl'>;
@@ -34,6 +45,14 @@ interface CallOptions {
   /** In the place of the user's own. */
   readonly token?: string;
 }
+
+const noToken: Answered = {
+  status: 401,
+  headers: new Headers(),
+  body: Buffer.alloc(0),
+  error: 'no token',
+  isRefused: true,
+};
 
 const send = async (
   url: string,
@@ -90,14 +109,7 @@ export const openUser = (clouds: string): CloudUser => {
       return send(`${host.apiUrl}${path}`, method, { ...options, headers });
     }
     login ??= await logIn(host);
-    if (!login)
-      return {
-        status: 401,
-        headers: new Headers(),
-        body: Buffer.alloc(0),
-        error: 'no token',
-        isRefused: true,
-      };
+    if (!login) return noToken;
     const { token } = login;
     const headers = { 'x-auth-token': token, ...options.headers };
     const answer = await send(`${host.apiUrl}${path}`, method, { ...options, headers });
@@ -113,7 +125,8 @@ export const openUser = (clouds: string): CloudUser => {
     },
     async object(host, method, path, options) {
       login ??= await logIn(host);
-      return call(host, method, `/object-store/v1/AUTH_${login?.project ?? 'unknown'}/${path}`, options);
+      if (!login) return noToken;
+      return call(host, method, `/object-store/v1/AUTH_${login.project}/${path}`, options);
     },
   };
 };

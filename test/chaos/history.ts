@@ -46,6 +46,8 @@ export interface History {
   begin(): void;
   add(entry: Entry): void;
   fault(what: string): void;
+  /** Frees the entries, which stay in the file. */
+  forget(): void;
   close(): Promise<void>;
 }
 
@@ -69,7 +71,10 @@ export const openHistory = (file: string): History => {
     fault(what) {
       const one = { atMs: nowMs(), what };
       faults.push(one);
-      stream.write(`${JSON.stringify(one)}\n`);
+      stream.write(`${JSON.stringify({ ...one, time: new Date() })}\n`);
+    },
+    forget() {
+      entries.length = 0;
     },
     close: () => new Promise((resolve) => stream.end(() => resolve())),
   };

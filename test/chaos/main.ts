@@ -1,16 +1,20 @@
 /**
- * `npm run chaos -- --hosts 5 --minutes 10 [--seed S] [--plan mixed|replace|layouts] [--objects N] [--runs N] [--keep]`
+ * `npm run chaos -- --hosts 5 --minutes 10 [--seed S] [--plan mixed|replace|layouts|power] [--objects N] [--runs N] [--keep]`
  *
  *   mixed     every fault that the machine can make, one after the other
  *   replace   a host is killed for good every two minutes and a new one joins, while N objects are made and read
  *   layouts   a set only grows while hosts are drained, taken back, removed and joined in a loop
+ *   power     power cuts that lose what was not synced, with a guest, erasure coding and API churn
  *
  * Prints operations and faults by kind; on a violation the timeline, and the data stay. Exit status 1 then. Of several
  * runs each is a cluster of its own, with the next seed.
  */
 import { parseArgs } from 'node:util';
+import { loopDisksMissing } from '../agents/loop-disk.ts';
 import { plans } from './nemesis.ts';
 import { type Report, runChaos } from './run.ts';
+import { openGuests } from './workloads/guests.ts';
+import { openResources } from './workloads/resources.ts';
 
 const { values } = parseArgs({
   options: {
@@ -34,10 +38,12 @@ const number = (
 };
 const plan = plans.find((one) => one === values.plan);
 if (!plan) throw new Error(`Cannot use --plan ${values.plan}: it is one of ${plans.join(', ')}`);
+const obstacle = plan === 'power' && loopDisksMissing();
+if (obstacle) throw new Error(`Cannot use --plan power: ${obstacle}`);
 
 const firstSeed = number('seed', values.seed ?? String(Date.now() % 1_000_000), 0);
 const minutes = number('minutes', values.minutes, 0.1);
-const hosts = number('hosts', values.hosts, 1);
+const hosts = number('hosts', values.hosts, plan === 'power' ? 3 : 1);
 const objects = number('objects', values.objects, 1);
 const runs = number('runs', values.runs, 1);
 const say = (line: string): void => console.log(`${new Date().toISOString().slice(11, 19)} ${line}`);
@@ -52,6 +58,7 @@ const workOf = {
   mixed: { workers: 5 },
   replace: { workers: 6, objects: { count: objects, withinMs: minutes * 60_000 * 0.95 } },
   layouts: { workers: 5, isGrowing: true },
+  power: { workers: 2, policy: 'ec-2-1' },
 };
 const stop = new AbortController();
 for (const signal of ['SIGINT', 'SIGTERM'] as const)
@@ -72,10 +79,6 @@ const print = (report: Report): void => {
       ? 'not healed'
       : `green with full replication ${(report.healedMs / 1_000).toFixed(1)} s after the last fault`,
   );
-  for (const [at, { about, what, atMs }] of violations.entries()) {
-    console.log(`VIOLATION at ${(atMs / 1_000).toFixed(1)} s, ${about}: ${what}`);
-    for (const line of report.timelines[at] ?? []) console.log(`    ${line}`);
-  }
   if (violations.length > 0) console.log(`${violations.length} violations`);
   if (violations.length > 0 || values.keep) console.log(`data, logs and history stay in ${report.directory}`);
 };
@@ -83,11 +86,18 @@ const print = (report: Report): void => {
 let clean = 0;
 for (let run = 0; run < runs; run++) {
   const report = await runChaos({
-    ...{ seed: firstSeed + run, plan, hosts, say, signal: stop.signal },
+    seed: firstSeed + run,
+    hosts,
+    say,
+    signal: stop.signal,
+    ...(plan === 'power' && {
+      fileSystems: ['ext4', 'xfs'],
+      workloads: async (rig) => [await openGuests(rig), await openResources(rig, 700)],
+    }),
     seconds: minutes * 60,
     keep: values.keep,
     work: { pauseMs: 40, bytesMax: 900 * 1_024 ** 2, ...workOf[plan] },
-    nemesis: { replaceEveryMs, holdMs: [2_000, 15_000], restMs: [1_000, 8_000] },
+    nemesis: { plan, replaceEveryMs, holdMs: [2_000, 15_000], restMs: [1_000, 8_000] },
   });
   print(report);
   if (report.violations.length === 0) clean++;

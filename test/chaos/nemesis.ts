@@ -2,16 +2,16 @@
  * What goes wrong, drawn from the seed: one fault after the other, sometimes two at once, each healed after a
  * while. The other plans do one thing only: `replace` loses a host for good and a new one comes; `layouts` drains
  * hosts and takes them back, faster than a layout can settle, while others are removed and new ones join.
+ * `power` goes through a list of power cuts in order, and lets every workload make progress before each.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { AgentHost } from '../agents/host.ts';
 import type { Prng } from '../sim/prng.ts';
-import type { History } from './history.ts';
-import type { TestNetwork } from './network.ts';
-import type { Town } from './town.ts';
+import { powerCuts, powerFaults } from './power-faults.ts';
+import type { Rig } from './rig.ts';
 
-export const plans = ['mixed', 'replace', 'layouts'] as const;
-export type Plan = (typeof plans)[number];
+export const plans = ['mixed', 'replace', 'layouts', 'power'] as const;
+type Plan = (typeof plans)[number];
 
 export interface Nemesis {
   readonly counts: ReadonlyMap<string, number>;
@@ -21,7 +21,11 @@ export interface Nemesis {
 
 export interface NemesisSettings {
   readonly plan: Plan;
-  readonly replaceEveryMs: number;
+  /** For `mixed` and `power`, in place of their own lists. */
+  readonly faults?: readonly string[];
+  /** It is not picked for a kill or a power cut. */
+  readonly spared?: AgentHost;
+  readonly replaceEveryMs?: number;
   /** How long a fault stands. */
   readonly holdMs: readonly [from: number, to: number];
   /** Between two faults. */
@@ -34,15 +38,18 @@ const lookMs = 500;
 /** Copying everything to a new host, on a machine that is busy with everything else. */
 const replacedMsMax = 360_000;
 
-export const startNemesis = (
-  world: {
-    readonly town: Town;
-    readonly network: TestNetwork;
-    readonly history: History;
-    readonly chance: Prng;
-  },
-  settings: NemesisSettings,
-): Nemesis => {
+/** Past the 10 s at which health warns, and past the hour at which stamps are refused and tokens expire. */
+const clockStepsSeconds = [20, 300, 7_200];
+
+export interface NemesisWorld extends Rig {
+  /** Resolves when every workload has had more acknowledged. */
+  progress(): Promise<void>;
+}
+
+/** No second fault runs beside these. */
+const isExclusive = (kind: string): boolean => kind === 'replace' || /\ball\b/.test(kind);
+
+export const startNemesis = (world: NemesisWorld, settings: NemesisSettings): Nemesis => {
   const { town, network, history, chance } = world;
   const counts = new Map<string, number>();
   const stopping = new AbortController();
@@ -52,7 +59,7 @@ export const startNemesis = (
   const say = (what: string): void => history.fault(what);
   const count = (kind: string): void => void counts.set(kind, (counts.get(kind) ?? 0) + 1);
   const hold = (draw: Prng): Promise<void> =>
-    sleep(draw.between(...settings.holdMs), undefined, { signal: stopping.signal }).catch(() => {});
+    (settings.plan === 'power' ? sleep : rest)(draw.between(...settings.holdMs));
   const others = (host: AgentHost): readonly AgentHost[] => town.hosts.filter((other) => other !== host);
   const pairs = (some: readonly AgentHost[], rest: readonly AgentHost[]) =>
     some.flatMap((from) => rest.map((to) => [from.index, to.index] as const));
@@ -64,6 +71,21 @@ export const startNemesis = (
   };
 
   const faults: Readonly<Record<string, (host: AgentHost, draw: Prng) => Promise<void>>> = {
+    ...powerFaults(world, hold),
+    async 'clock step'(host, draw) {
+      const seconds = draw.pick(clockStepsSeconds) * draw.pick([-1, 1]);
+      host.clock.setOffset(seconds);
+      try {
+        await world.api.waitFor(`the clock of ${host.name} has moved`, async () => {
+          const { headers } = await town.user.call(host, 'GET', '/cluster/v1/ping', { token: '' });
+          return Math.abs((Date.parse(headers.get('date')) - Date.now()) / 1_000 - seconds) < 5;
+        });
+        say(`the clock of ${host.name} is off by ${seconds} s`);
+        await hold(draw);
+      } finally {
+        host.clock.setOffset(0);
+      }
+    },
     async kill(host, draw) {
       await host.kill();
       await hold(draw);
@@ -114,6 +136,7 @@ export const startNemesis = (
   };
   /** One after the other in random order, so that a run of any length meets as many kinds as it can. */
   const kinds = (draw: Prng): string[] => {
+    if (settings.faults) return draw.sample(settings.faults, settings.faults.length);
     const all = ['kill', 'kill', 'pause', 'kill all', 'replace'];
     if (network.canCut) all.push('cut off', 'cut in two', 'cut one way');
     if (network.slowing !== undefined) all.push('slow link');
@@ -125,15 +148,18 @@ export const startNemesis = (
     const free = town.hosts.filter((host) => !busy.has(host));
     // The last copy of nothing may be at stake: a host is lost for good only while all others are well.
     if (kind === 'replace' && busy.size > 0) return;
-    const candidates = kind === 'replace' ? free.filter((host) => !host.hasOwnDisk) : free;
+    const candidates = free.filter((host) => {
+      if (kind === 'replace') return !host.hasOwnDisk;
+      if (kind === 'full disk') return host.hasOwnDisk;
+      return host !== settings.spared || !['kill', 'power cut'].includes(kind);
+    });
     if (candidates.length === 0) return;
-    const host = kind === 'full disk' ? town.hosts.find((one) => one.hasOwnDisk) : draw.pick(candidates);
-    if (!host || busy.has(host)) return;
+    const host = draw.pick(candidates);
     busy.add(host);
     count(kind);
     say(`${kind}: ${host.name}`);
     try {
-      await faults[kind]?.(host, draw);
+      await faults[kind](host, draw);
       say(`${kind}: ${host.name} over`);
     } finally {
       busy.delete(host);
@@ -155,11 +181,22 @@ export const startNemesis = (
         // Everything must be whole before a copy is given up for good.
         await town.untilHealthy(replacedMsMax);
         await strike(kind, draw);
-      } else if (kind !== 'kill all' && town.hosts.length > 3 && draw.chance(0.3)) {
-        const second = queue.find((one) => one !== 'replace' && one !== 'kill all');
+      } else if (!isExclusive(kind) && town.hosts.length > 3 && draw.chance(0.3)) {
+        const second = queue.find((one) => !isExclusive(one));
         await Promise.all([strike(kind, draw), second === undefined ? undefined : strike(second, draw)]);
       } else await strike(kind, draw);
     }
+  };
+
+  const power = async (): Promise<void> => {
+    const draw = chance.fork();
+    do {
+      for (const kind of settings.faults ?? powerCuts) {
+        await world.progress();
+        await sleep(draw.between(...settings.restMs));
+        await strike(kind, draw);
+      }
+    } while (!stopping.signal.aborted);
   };
 
   const replace = async (): Promise<void> => {
@@ -231,7 +268,7 @@ export const startNemesis = (
   };
 
   let failure: unknown;
-  const running = { mixed, replace, layouts }[settings.plan]().catch((thrown: unknown) => {
+  const running = { mixed, replace, layouts, power }[settings.plan]().catch((thrown: unknown) => {
     failure = thrown;
   });
   return {

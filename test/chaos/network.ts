@@ -22,7 +22,13 @@ export interface TestNetwork {
   /** How links are made slow here; undefined: they cannot be. */
   readonly slowing: string | undefined;
   readonly canCut: boolean;
+  /** The first three bytes of all addresses. */
+  readonly subnet?: string;
   addHost(index: number): Promise<Place>;
+  /** Gives the host the bridge of `provider`, with a second cable to the runner. */
+  addProvider?(index: number): Promise<void>;
+  /** Drops the host's firewall rules, as a reboot does. */
+  reset?(index: number): Promise<void>;
   removeHost(index: number): Promise<void>;
   /** Nothing that `from` sends arrives at `to` any more. */
   cut(from: number, to: number): Promise<void>;
@@ -31,6 +37,8 @@ export interface TestNetwork {
   fast(index: number): Promise<void>;
   close(): Promise<void>;
 }
+
+export const provider = { name: 'outside', interface: 'br-ex' };
 
 const ip = (...words: readonly string[]) => run('ip', words);
 /** A locally administered address that no card has. */
@@ -93,12 +101,14 @@ export const openNamespaces = async (): Promise<TestNetwork> => {
   const addressOf = (index: number): string => `${subnet}.${index}`;
   let slowing: (typeof slowings)[number] | undefined;
 
-  await ip('link', 'add', bridge, 'type', 'bridge');
+  // Without an address of its own, a bridge changes it as hosts come and go.
+  await ip('link', 'add', bridge, 'address', '02:00:00:00:00:fe', 'type', 'bridge');
   await ip('addr', 'add', `${subnet}.254/24`, 'dev', bridge);
   await ip('link', 'set', bridge, 'up');
 
   const network: TestNetwork = {
     canCut: true,
+    subnet,
     get slowing() {
       return slowing?.join(' ');
     },
@@ -140,6 +150,16 @@ export const openNamespaces = async (): Promise<TestNetwork> => {
         port: portOf,
         prefix: ['ip', 'netns', 'exec', name, ...withParent],
       };
+    },
+    async addProvider(index) {
+      const [name, cable] = [space(index), `${tag}p${index}`];
+      await ip('link', 'add', cable, 'up', 'master', bridge, 'type', 'veth', 'peer', 'eth1', 'netns', name);
+      // With ARP it would answer for the address of eth0.
+      await ip('-n', name, 'link', 'add', provider.interface, 'up', 'arp', 'off', 'type', 'bridge');
+      await ip('-n', name, 'link', 'set', 'eth1', 'master', provider.interface, 'up');
+    },
+    async reset(index) {
+      await ip('netns', 'exec', space(index), 'nft', 'flush', 'ruleset');
     },
     async removeHost(index) {
       hosts.delete(index);

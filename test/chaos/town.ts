@@ -1,11 +1,13 @@
 /** The cluster under test: made of one host, grown by invites, hosts replaced for good; and how it says it is. */
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Layout } from '../../proto/rest/cluster/layout.ts';
 import type { Health } from '../../proto/rest/cluster/upkeep.ts';
 import { type AgentHost, current, makeHost } from '../agents/host.ts';
+import type { FileSystem } from '../agents/loop-disk.ts';
 import { type CloudUser, openUser } from './client.ts';
-import type { TestNetwork } from './network.ts';
+import { provider, type TestNetwork } from './network.ts';
 
 export interface Town {
   /** Those that belong to the cluster, whether they run or not. */
@@ -13,6 +15,10 @@ export interface Town {
   readonly user: CloudUser;
   /** Invites and starts a new one. */
   grow(): Promise<AgentHost>;
+  /** These hosts lose their power together, and stay off. Needs `fileSystems`. */
+  cutPower(hosts: readonly AgentHost[]): Promise<void>;
+  /** Called in each power cut, when the processes stand still and the disks can still be read. */
+  readonly beforeCut: (() => void)[];
   /** Killed and never seen again; the operator takes it off the roster. */
   lose(host: AgentHost): Promise<void>;
   /** Taken off the roster while it runs and users call it; killed a moment later. False: it may not go now. */
@@ -34,6 +40,14 @@ export interface TownSettings {
   readonly capacityBytes: number;
   /** Host 2 gets a disk of its own of this size. */
   readonly diskBytes: number | undefined;
+  /** Every host gets such a disk, with these in turn. The power is cut after `init` and `join`, and when the cluster is up. */
+  readonly fileSystems?: readonly FileSystem[];
+  readonly hasClocks?: boolean;
+  /** The hosts can have an external network. */
+  readonly hasProvider?: boolean;
+  /** The source tree that the hosts start from, if not this one. Its new cluster is synced instead of cut. */
+  readonly release?: string;
+  readonly signal?: AbortSignal;
 }
 
 const readyMsMax = 90_000;
@@ -42,33 +56,66 @@ const attemptsMax = 10;
 /** Of a host that was removed: long enough to meet its users, shorter than the 5 s within which all others must drop it. */
 const lastBreathMs = 2_000;
 
+/** Unlike `Promise.all`, it leaves nothing under way when it throws. */
+const finishAll = (steps: Promise<void>[]) => Promise.allSettled(steps).then(() => Promise.all(steps));
+
 export const openTown = async (
   network: TestNetwork,
   settings: TownSettings,
   ended: (host: AgentHost, how: string) => void,
 ): Promise<Town> => {
   const hosts: AgentHost[] = [];
-  const gone: AgentHost[] = [];
+  const made: AgentHost[] = [];
   let nextIndex = 1;
   let user: CloudUser;
 
+  const { fileSystems, release = current } = settings;
+  const beforeCut: Town['beforeCut'] = [];
+
   const make = async (): Promise<AgentHost> => {
+    settings.signal?.throwIfAborted();
     const index = nextIndex++;
-    const place = await network.addHost(index);
-    const hasDisk = index === 2 && settings.diskBytes !== undefined;
-    return makeHost(
+    const host = await makeHost(
       {
-        ...{
-          index,
-          place,
-          zone: `z${index}`,
-          directory: settings.directory,
-          capacityBytes: settings.capacityBytes,
-        },
-        ...(hasDisk && settings.diskBytes !== undefined ? { diskBytes: settings.diskBytes } : {}),
+        index,
+        place: await network.addHost(index),
+        zone: `z${index}`,
+        directory: settings.directory,
+        capacityBytes: settings.capacityBytes,
+        diskBytes: fileSystems || index === 2 ? settings.diskBytes : undefined,
+        fileSystem: fileSystems?.[(index - 1) % fileSystems.length],
+        hasClock: settings.hasClocks,
       },
       ended,
     );
+    host.release = release;
+    made.push(host);
+    return host;
+  };
+
+  const cutPower = async (victims: readonly AgentHost[]): Promise<void> => {
+    for (const host of victims) host.freeze();
+    for (const listener of beforeCut) listener();
+    await finishAll(victims.map((host) => host.cutPower().then(() => network.reset(host.index))));
+  };
+  /** Earlier releases do not sync a new store. */
+  const cutNew = async (victims: readonly AgentHost[]): Promise<void> => {
+    if (release === current) await cutPower(victims);
+    else for (const host of victims) await host.syncDisk();
+  };
+
+  /** After `init` or `join`. */
+  const admit = async (host: AgentHost): Promise<void> => {
+    if (fileSystems) await cutNew([host]);
+    if (settings.hasProvider) {
+      await network.addProvider(host.index);
+      const file = join(host.dataDir, 'config.json');
+      const config = JSON.parse(readFileSync(file, 'utf8'));
+      config.network = { providers: [provider], dnsForwarders: [] };
+      writeFileSync(file, JSON.stringify(config), { flush: true });
+    }
+    host.launch();
+    hosts.push(host);
   };
 
   /** Asks one host after the other until one does it. */
@@ -103,14 +150,14 @@ export const openTown = async (
     let last: unknown;
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
       try {
-        await host.enter(current, 'join', await invite());
-        host.launch();
-        hosts.push(host);
-        return host;
+        await host.enter(release, 'join', await invite());
       } catch (thrown) {
         last = thrown;
         await sleep(1_000);
+        continue;
       }
+      await admit(host);
+      return host;
     }
     throw new Error(`Cannot join ${host.name}: ${String(last)}`);
   };
@@ -161,7 +208,6 @@ export const openTown = async (
   /** Nobody calls it any more. */
   const forget = (host: AgentHost): void => {
     hosts.splice(hosts.indexOf(host), 1);
-    gone.push(host);
   };
   const trouble = async (): Promise<string | undefined> => {
     const all = await Promise.all(hosts.map(troubleAt));
@@ -174,21 +220,26 @@ export const openTown = async (
       if (left === undefined) return performance.now() - start;
       if (performance.now() - start > withinMs)
         throw new Error(`after ${Math.round(withinMs / 1_000)} s still not healthy: ${left}`);
-      await sleep(500);
+      await sleep(500, undefined, { signal: settings.signal });
     }
   };
 
   const close = async (): Promise<void> => {
-    await Promise.all([...hosts, ...gone].map((host) => host.close()));
+    await finishAll(made.map((host) => host.close()));
   };
   try {
     const first = await make();
-    await first.enter(current, 'init', '--cluster', 'chaos');
-    hosts.push(first);
+    await first.enter(release, 'init', '--cluster', 'chaos');
+    await admit(first);
     user = openUser(join(first.dataDir, 'clouds.yaml'));
     await first.start();
     while (hosts.length < settings.hosts) await (await grow()).start();
     await untilHealthy(readyMsMax);
+    if (fileSystems) {
+      await cutNew(hosts);
+      await finishAll(hosts.map((host) => host.start()));
+      await untilHealthy(readyMsMax);
+    }
   } catch (thrown) {
     await close();
     throw thrown;
@@ -197,6 +248,8 @@ export const openTown = async (
     hosts,
     user,
     grow,
+    cutPower,
+    beforeCut,
     async lose(host) {
       await host.cutPower();
       forget(host);

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { AgentHost } from '../agents/host.ts';
 import type { Prng } from '../sim/prng.ts';
-import type { Answered } from './client.ts';
+import { type Answered, outcomeOf } from './client.ts';
 import { contentOf, versionOf } from './content.ts';
 import type { Entry, History, Outcome } from './history.ts';
 import type { Town } from './town.ts';
@@ -17,6 +17,10 @@ export interface WorkSettings {
   readonly objects?: { readonly count: number; readonly withinMs: number };
   /** Nothing is changed or deleted: a set that only grows, so that whatever is missing was lost. */
   readonly isGrowing?: boolean;
+  /** The storage policy of every second container. */
+  readonly policy?: string;
+  /** Before every name, so that a late write of an earlier round meets nothing of this one. */
+  readonly prefix?: string;
 }
 
 export interface Work {
@@ -25,6 +29,10 @@ export interface Work {
   /** What was asked in the end and got no answer, however often. */
   readonly unanswered: readonly string[];
   readonly objectsMade: number;
+  /** False once `bytesMax` is reached. */
+  mayWrite(): boolean;
+  /** Deletes all that it has created. */
+  clear(): Promise<void>;
   stop(): Promise<void>;
   /** Every object and register through every host. Adds to the history. */
   readAll(): Promise<void>;
@@ -32,8 +40,6 @@ export interface Work {
   namesFound(): Promise<Map<string, { via: string; ids: string[] }[]>>;
 }
 
-const containers = ['c0', 'c1', 'c2', 'c3'];
-const registers = ['r0', 'r1', 'r2', 'r3'];
 const valueHeader = 'x-container-meta-value';
 const KiB = 1_024;
 /** Most fit their row (16 KiB), some take a chunk, few several. */
@@ -63,15 +69,6 @@ const sizeOf = (chance: Prng, isSmall: boolean): number => {
   return 0;
 };
 
-/** Refusals leave nothing behind; what ended in between may have happened. */
-const outcomeOf = ({ status, isRefused }: Answered): Outcome =>
-  isRefused
-    ? 'failed'
-    : status >= 200 && status < 300
-      ? 'ok'
-      : status === 0 || status >= 500 || status === 408
-        ? 'unknown'
-        : 'failed';
 const wordOf = ({ status, error }: Answered): string => (status === 0 ? error : String(status));
 
 export const startWork = async (
@@ -80,6 +77,9 @@ export const startWork = async (
 ): Promise<Work> => {
   const { town, history, chance } = world;
   const { user } = town;
+  const { prefix = '', policy } = settings;
+  const containers = ['c0', 'c1', 'c2', 'c3'].map((name) => prefix + name);
+  const registers = ['r0', 'r1', 'r2', 'r3'].map((name) => prefix + name);
   /** With how many versions of each were sent. */
   const objects = new Map<string, number>();
   const names: string[] = [];
@@ -212,7 +212,7 @@ export const startWork = async (
   };
 
   const claimByThree = async (by: string, draw: Prng): Promise<void> => {
-    const wanted = `name-${names.length}`;
+    const wanted = `${prefix}name-${names.length}`;
     names.push(wanted);
     await Promise.all([1, 2, 3].map((rival) => claim(`${by}.${rival}`, anyHost(draw), wanted)));
   };
@@ -243,21 +243,6 @@ export const startWork = async (
     return claimByThree(by, draw);
   };
 
-  const [first] = town.hosts;
-  if (!first) throw new Error('a town has a host');
-  for (const name of [...containers, ...registers]) {
-    const answer = await user.object(first, 'PUT', name);
-    if (answer.status !== 201) throw new Error(`Cannot make container ${name}: ${wordOf(answer)}`);
-  }
-  const work = async (worker: number): Promise<void> => {
-    const draw = chance.fork();
-    while (!stopped) {
-      await step(`w${worker}`, draw);
-      await sleep(draw.exponential(settings.pauseMs));
-    }
-  };
-  const running = Array.from({ length: settings.workers }, (_, worker) => work(worker));
-
   /** In the end everything answers; some more tries for what a busy machine let run out of time. */
   const surely = async (what: string, call: () => Promise<Answered>): Promise<Answered | undefined> => {
     let word = '';
@@ -270,6 +255,25 @@ export const startWork = async (
     unanswered.push(`${what}: ${word}`);
     return undefined;
   };
+  const change = async (what: string, call: (host: AgentHost) => Promise<Answered>): Promise<Answered> => {
+    const answer = await surely(what, () => call(anyHost(chance)));
+    if (!answer) throw new Error(`Cannot ${unanswered.pop()}`);
+    return answer;
+  };
+
+  for (const [index, name] of [...containers, ...registers].entries()) {
+    const headers = policy && index % 2 === 1 ? { 'x-storage-policy': policy } : {};
+    await change(`make container ${name}`, (host) => user.object(host, 'PUT', name, { headers }));
+  }
+  const work = async (worker: number): Promise<void> => {
+    const draw = chance.fork();
+    while (!stopped) {
+      await step(`w${worker}`, draw);
+      await sleep(draw.exponential(settings.pauseMs));
+    }
+  };
+  const running = Array.from({ length: settings.workers }, (_, worker) => work(worker));
+
   const eachOf = async <T>(items: readonly T[], act: (item: T) => Promise<void>): Promise<void> => {
     const queue = [...items];
     const reader = async (): Promise<void> => {
@@ -286,6 +290,16 @@ export const startWork = async (
     unanswered,
     get objectsMade() {
       return made;
+    },
+    mayWrite,
+    async clear() {
+      for (const name of [...objects.keys(), ...containers, ...registers])
+        await change(`delete ${name}`, (host) => user.object(host, 'DELETE', name));
+      const path = '/identity/v3/projects';
+      const { body } = await change('list projects', (host) => user.call(host, 'GET', path));
+      for (const { id, name } of JSON.parse(body.toString()).projects)
+        if (names.includes(name))
+          await change(`delete ${name}`, (host) => user.call(host, 'DELETE', `${path}/${id}`));
     },
     async stop() {
       stopped = true;
