@@ -16,6 +16,8 @@ export interface SearchEvents {
 
 const controlSecondsMax = 120;
 const timeoutSeconds = (control: Trial): number => 4 + 3 * control.gapSeconds;
+/** A bisection only needs a hint: its last step runs one mutant with the full timeout. */
+const hintSeconds = (control: Trial): number => 1 + 2 * control.gapSeconds;
 const noTest = 'no test has this title';
 
 const halvesOf = (names: readonly string[]): string[][] =>
@@ -35,7 +37,8 @@ export const openSearch = (run: RunTrial, events: SearchEvents) => {
   };
 
   const attempt = async (target: Target, group: readonly string[]): Promise<Trial> => {
-    const trial = await run(target, group, timeoutSeconds(await controlOf(target)));
+    const limitOf = target.title && group.length > 1 ? hintSeconds : timeoutSeconds;
+    const trial = await run(target, group, limitOf(await controlOf(target)));
     const reached = trial.reached.filter((name) => group.includes(name));
     if (!trial.failure) for (const name of reached) hasPassedOnce.add(name);
     return { ...trial, reached };
@@ -51,27 +54,36 @@ export const openSearch = (run: RunTrial, events: SearchEvents) => {
     events.onVerdict(name, verdicts.get(name));
   };
 
-  /** A mutant that has never passed a test is a likely cause, and is tried alone. */
+  /** Resolves with the mutants that may have caused a failure, or with none. */
+  const suspectsAmong = async (target: Target, group: readonly string[]): Promise<readonly string[]> => {
+    const trial = await attempt(target, group);
+    if (!trial.failure || trial.reached.length === 0) return [];
+    if (group.length === 1) await decide(group[0], target, trial);
+    return group.filter((name) => trial.reached.includes(name));
+  };
+
+  /** Finds one cause of a failure. The likely ones come first, so the first part is the smaller. */
   const bisect = async (target: Target, suspects: readonly string[]): Promise<void> => {
-    const likely = suspects.filter((name) => !hasPassedOnce.has(name)).map((name) => [name]);
-    const others = suspects.filter((name) => hasPassedOnce.has(name));
-    for (const group of [...likely, ...halvesOf(others)]) {
-      const trial = await attempt(target, group);
-      if (!trial.failure || trial.reached.length === 0) continue;
-      if (group.length === 1) await decide(group[0], target, trial);
-      else await bisect(target, trial.reached);
-      if (!group.every(isAlive) && !likely.slice(0, -1).includes(group)) return;
-    }
+    if (suspects.length === 0) return;
+    const unproven = suspects.filter((name) => !hasPassedOnce.has(name));
+    const likely = unproven.length > 0 ? unproven : suspects;
+    const part = likely.slice(0, Math.max(1, Math.floor(likely.length / 3)));
+    const failing = await suspectsAmong(target, part);
+    await bisect(
+      target,
+      failing.length > 0 ? failing.filter(isAlive) : suspects.filter((name) => !part.includes(name)),
+    );
   };
 
   /** A test may depend on earlier ones, or be gone. Then it cannot stand for its file. */
   const tryTest = async (target: Target, suspects: readonly string[]): Promise<void> => {
     const { failure, reached } = await controlOf(target);
-    if (!failure)
-      await bisect(
-        target,
-        suspects.filter((name) => reached.includes(name)),
-      );
+    let left = failure ? [] : suspects.filter((name) => reached.includes(name));
+    while (left.length > 0) {
+      await bisect(target, left);
+      if (left.every(isAlive) || !left.some(isAlive)) return;
+      left = (await suspectsAmong(target, left.filter(isAlive))).filter(isAlive);
+    }
   };
 
   const tryGroup = async (file: string, group: readonly string[]): Promise<void> => {
