@@ -1,5 +1,6 @@
 /** One run of a test file with some mutants switched on. It works only in the sandbox, where every process is ours. */
-import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { runBatch } from '../runner/batch.ts';
 import { treeCpuSeconds } from '../runner/process-tree.ts';
@@ -43,9 +44,7 @@ const areTestsIdle = (): boolean =>
 export const trialsIn =
   (scratch: string): RunTrial =>
   async ({ file, title }, active, gapSecondsMax) => {
-    const temporary = join(scratch, 't');
-    rmSync(temporary, { recursive: true, force: true, maxRetries: 5 });
-    mkdirSync(temporary);
+    const temporary = mkdtempSync(`${scratch}/`);
     writeFileSync(join(scratch, 'active'), active.join('\n'));
     writeFileSync(join(scratch, 'reached'), '');
 
@@ -76,6 +75,8 @@ export const trialsIn =
         },
       }),
     );
+    // A test that was killed may leave a mount, which ends with the sandbox.
+    await rm(temporary, { recursive: true }).catch(() => {});
     const reached = new Set(readFileSync(join(scratch, 'reached'), 'utf8').split('\n').filter(Boolean));
     return { failure: failed.signal.reason, passed, reached: [...reached], gapSeconds };
   };
