@@ -243,3 +243,45 @@ test('move: a file that a crash left goes only if the copy in the container is g
     chunks.map(({ id }) => id),
   );
 });
+
+test('batch header: a batch that does not end on a block is refused, even with a right checksum', (t) => {
+  const container = '00000000abcd';
+  const { pieces } = encodeBatch(container, 0, [{ name: 'f'.repeat(64), bytes: Buffer.alloc(1) }]);
+  const endOf = (batchBytes) => {
+    const header = Buffer.from(pieces[0]);
+    header.writeUInt32BE(batchBytes, 10);
+    header.writeUInt32BE(crc32(header.subarray(8, 14 + 45), crc32(`${container} 0`)), 4);
+    return decodeBatch(container, 0, header)?.end;
+  };
+  t.deepEqual([8192, 8193].map(endOf), [8192, undefined]);
+});
+
+/** A store that refuses every write while `isBroken`. */
+const breakable = (inner, isBroken) => {
+  const store = {
+    ...inner,
+    isBroken,
+    transact: (work) => (store.isBroken ? Promise.reject(new Error('broken')) : inner.transact(work)),
+  };
+  return store;
+};
+
+test('rebuild: one that fails is reported, and repeated at the next use', async (t) => {
+  await using disk = await chunkFolder();
+  const ids = await putSome(await disk.open(), 2, 100);
+  const store = breakable(memoryKeyValue(), true);
+  const files = await disk.open({ store });
+  await t.throwsAsync(files.indexed(), { message: 'broken' });
+  store.isBroken = false;
+  await holds(t, files, ids);
+});
+
+test('move: a file that cannot be moved is reported, and stays', async (t) => {
+  await using disk = await chunkFolder();
+  const ids = await putSome(await disk.open(beforeContainers), 1, 100);
+  const store = breakable(disk.store, false);
+  const files = await disk.open({ store });
+  store.isBroken = true;
+  await t.throwsAsync(tidyAll(files), { message: 'broken' });
+  await holds(t, files, ids);
+});

@@ -3,6 +3,7 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import test from 'ava';
 import { cut as cutInto } from '../../agent/chunk/content/cut.ts';
+import { writeShort } from '../../agent/chunk/content/short-content.ts';
 import { uploadBuffers } from '../../agent/chunk/content/upload-buffers.ts';
 import { chunkBytesMax, uploadBuffersMax } from '../../agent/chunk/limits.ts';
 import { bufferPool } from '../../agent/chunk/pacing/buffer-pool.ts';
@@ -93,4 +94,15 @@ test('cut: what was cut is let go while the upload goes on', async (t) => {
     t.true(held <= 4, `${held} of ${seen.length} pieces are held`);
   }
   t.is(chunks, 32);
+});
+
+test('cut: a short upload takes no buffer of a whole chunk', async (t) => {
+  const [piece] = await Array.fromAsync(cut(of(100), chunkBytesMax, idle));
+  t.is(piece.buffer.byteLength, 100);
+});
+
+test('short content: a longer source comes back whole, also one that cannot be closed', async (t) => {
+  const source = { [Symbol.asyncIterator]: () => [Buffer.from('abc'), Buffer.from('d')].values() };
+  const rest = await writeShort(source, { bytesMax: 10, inlineBytesMax: 2, digests: [] });
+  t.is(String(Buffer.concat(await Array.fromAsync(rest))), 'abcd');
 });

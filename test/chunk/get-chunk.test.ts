@@ -1,4 +1,5 @@
 import test from 'ava';
+import { strangersAskedMax } from '../../agent/chunk/limits.ts';
 import { getChunk } from '../../agent/chunk/replica/get-chunk.ts';
 import { type ErrorCode, hasCode, ShoalError } from '../../proto/error.ts';
 import type { ChunkId, HostId } from '../../proto/ids.ts';
@@ -45,4 +46,26 @@ test('get chunk: one that a former owner may have is lost only when that host ha
 test('get chunk: a repair, for which a layout may wait, takes a copy from such a host and waits for none', async (t) => {
   t.is(await getWith('restore', Uint8Array.of(1)), 1);
   t.true(hasCode(await getWith('restore', 'TIMEOUT'), 'DAMAGED'));
+});
+
+test('get chunk: the search for a lost chunk asks a bounded number of hosts, and never this one', async (t) => {
+  const asked = [];
+  const others = Array.from({ length: 2 * strangersAskedMax }, (_, index) => ({ hostId: `host${index}` }));
+  const get = getChunk({
+    runtime: { clock: steadyClock, timers: steadyTimers },
+    ring: { self, partitionOf: () => 0, owners: () => [owner] },
+    members: { get() {}, isReachable: () => true, list: () => [{ hostId: self }, ...others] },
+    files: { async read() {} },
+    transfer: {
+      async get(host) {
+        asked.push(host);
+        throw new ShoalError('NOT_FOUND', 'no');
+      },
+    },
+    missing() {},
+  });
+  const id = 'ab'.repeat(32);
+  get.hint(id, self);
+  await t.throwsAsync(get.anywhere(id, new AbortController().signal), { code: 'DAMAGED' });
+  t.deepEqual(asked, [owner, ...others.slice(0, strangersAskedMax).map(({ hostId }) => hostId)]);
 });

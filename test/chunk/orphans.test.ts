@@ -1,5 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import test from 'ava';
+import { orphans } from '../../agent/chunk/gc/orphans.ts';
+import { orphanCandidatesMax } from '../../agent/chunk/limits.ts';
 import type { Judge } from '../../agent/chunk/port.ts';
 import { ShoalError } from '../../proto/error.ts';
 import { KiB, MiB } from '../../proto/units.ts';
@@ -120,4 +122,24 @@ test('orphans: who says nothing of where its row stands is left alone', async (t
   await goes(cluster, 'lost');
   for (const user of ['silent', 'unknown']) t.is((await cluster.tables.usedBy(user)).length, 1);
   t.truthy(looksOn);
+});
+
+test('orphans: one walk remembers a bounded number of candidates', async (t) => {
+  const reference = { claim: { of: 'object' }, by: 'self' };
+  const users = Array.from({ length: orphanCandidatesMax + 1 }, (_, user) => [user, reference]);
+  let released = 0;
+  const { walk, settle } = orphans(
+    {
+      clock: { monotonicMs: () => 0, wallMs: () => 0 },
+      log: { info() {} },
+      self: 'self',
+      references: { led: () => ['chunk'], of: () => users, remove: () => released++ },
+      judges: new Map([['object', () => false]]),
+      uploads: new Set(),
+      throttle: { take() {} },
+    },
+    { ageMs: 0 },
+  );
+  for (const step of [walk, settle]) await step(new AbortController().signal);
+  t.is(released, orphanCandidatesMax);
 });

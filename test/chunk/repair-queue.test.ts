@@ -1,6 +1,7 @@
 import test from 'ava';
 import { repairLooksMax } from '../../agent/chunk/limits.ts';
 import { type Danger, repairQueue } from '../../agent/chunk/repair/repair-queue.ts';
+import { sumRepairs } from '../../agent/chunk/upkeep.ts';
 import { memoryKeyValue } from '../../agent/store/memory-key-value.ts';
 import type { ChunkId } from '../../proto/ids.ts';
 
@@ -98,4 +99,25 @@ test('repair queue: where very many rest, one look is bounded, and what is behin
   t.true(turns > 1);
   await queue.mark(new Map<ChunkId, Danger>([[d, 'one']]));
   t.deepEqual(queue.due(256), [d], 'the most endangered is at the head whatever rests behind it');
+});
+
+test('repair queue: a chunk that was repaired and is lost again does not rest', async (t) => {
+  const queue = repairQueue({ store: memoryKeyValue(), runtime });
+  await queue.add([a], 'missing');
+  queue.rest(a);
+  t.deepEqual(queue.due(1), []);
+  await queue.done([a]);
+  await queue.add([a], 'missing');
+  t.deepEqual(queue.due(1), [a]);
+});
+
+test('repair status: copies and stripes add up, and take as long as the slower', (t) => {
+  const counters = ['missing', 'damaged', 'bytesLeft', 'rebalancingBytes', 'repairedBytes', 'filesToMove'];
+  const status = (count, secondsLeft) => ({
+    ...Object.fromEntries(counters.map((name) => [name, count])),
+    copies: { one: count, unknown: count, several: count, none: count },
+    secondsLeft,
+  });
+  t.deepEqual(sumRepairs(status(1, 5), status(2, 7)), status(3, 7));
+  t.deepEqual(sumRepairs(status(1, 5), status(2, null)), status(3, null));
 });

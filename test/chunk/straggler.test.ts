@@ -96,3 +96,15 @@ test('stragglers: each has its time, and then gives its place back', async (t) =
   await pass(0);
   t.true(next.goesOn && !next.stop.signal.aborted);
 });
+
+test('stragglers: a chunk that ends frees one place, and not all', async (t) => {
+  const { lag, pass } = world();
+  Array.from({ length: stragglersPerHostMax }, lag)[0].end();
+  await pass(0);
+  const later = [lag(), lag()];
+  await pass(0);
+  t.deepEqual(
+    later.map(({ goesOn }) => goesOn),
+    [true, false],
+  );
+});

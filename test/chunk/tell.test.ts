@@ -22,3 +22,21 @@ test('notices: what waits is counted right while many come and go at once', asyn
   t.is(notices.count, 0);
   t.is(open().count, 0, 'as on disk');
 });
+
+test('notices: each host is told only of the chunks that it missed', async (t) => {
+  const other = host.replaceAll('B', 'C');
+  const told = [];
+  const notices = tells({
+    store: memoryKeyValue(),
+    ring: { partitionOf: () => 0, owners: () => [host, other] },
+    members: { isReachable: () => true },
+    ask: async (to, _call, { ids }) => told.push([to, ...ids]),
+  });
+  await notices.add(host, [idOf(1)]);
+  await notices.add(other, [idOf(2)]);
+  await notices.deliver(new AbortController().signal);
+  t.deepEqual(told, [
+    [host, idOf(1)],
+    [other, idOf(2)],
+  ]);
+});

@@ -1,5 +1,7 @@
+import { setImmediate } from 'node:timers/promises';
 import test from 'ava';
 import { openLogCopies } from '../../agent/disk/log/copies.ts';
+import { openReplicator } from '../../agent/disk/log/replicator.ts';
 
 const runtime = { chance: { bytes: (length) => new Uint8Array(length) }, log: { error() {} } };
 
@@ -16,4 +18,33 @@ test('log copies: after one failed sync a copy is never reported as synced, and 
   await t.throwsAsync(copies.sync(name), { code: 'GONE' });
   await t.throwsAsync(copies.sync(name), { code: 'GONE' });
   t.throws(() => copies.append(name, 0, [Uint8Array.of(1)]), { code: 'GONE' });
+});
+
+test('log copies: a start seals the files of its store, and removes those of a lost one', (t) => {
+  const removed = [];
+  const names = ['store.1.disk', 'lost.1.disk', 'store2.1.disk'];
+  const found = new Map(names.map((name) => [name, { length: () => 7, remove: () => removed.push(name) }]));
+  const copies = openLogCopies(runtime, { found }, 'store');
+  t.throws(() => copies.append(names[0], 7, []), { code: 'GONE' });
+  t.deepEqual(names.map(copies.seal), [7, null, null]);
+  t.deepEqual(removed, names.slice(1));
+});
+
+test('log replication: a copy syncs for a second flush while the first still waits for its quorum', async (t) => {
+  const syncs = [];
+  const never = new Promise(() => {});
+  const replicator = openReplicator(
+    {
+      runtime: { timers: { after: () => () => {} } },
+      copies: { read: () => true, sync: () => never },
+      append: async (_copy, _at, _bytes, sync) => syncs.push(sync) > 1 && never,
+    },
+    { copies: [{ name: 'own' }, { name: 'other' }], quorum: 2 },
+  );
+  for (const length of [10, 20]) {
+    replicator.grew(length);
+    void replicator.flush();
+    await setImmediate();
+  }
+  t.deepEqual(syncs, [true, true]);
 });

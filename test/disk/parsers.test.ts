@@ -5,8 +5,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Duplex } from 'node:stream';
 import test from 'ava';
+import { saltBytes } from '../../agent/disk/cipher.ts';
 import { openQcow2 } from '../../agent/disk/image/qcow2.ts';
 import { encodeHead, encodeWriteHead, scanLog } from '../../agent/disk/log/format.ts';
+import { encodeNode, openNodeDecoder } from '../../agent/disk/map/node.ts';
 import { serveConnection } from '../../agent/disk/nbd/connection.ts';
 import { hasCode, ShoalError } from '../../proto/error.ts';
 import { prng } from '../sim/prng.ts';
@@ -195,3 +197,23 @@ skipIf(test, lacking('qemu-utils'))(
     t.true(refusals > 100);
   },
 );
+
+test('block map node: one with a malformed pack is damaged', (t) => {
+  const pack = { id: 'ab'.repeat(32), salt: Buffer.alloc(saltBytes), slots: 1, key: null };
+  const decode = (change) =>
+    openNodeDecoder()(encodeNode([{ start: 0, count: 1, slot: 0, pack: { ...pack, ...change } }]), pack);
+  t.is(decode({}).packs[0].id, pack.id);
+  for (const change of [{ id: 'ab' }, { salt: Buffer.alloc(1) }, { slots: 0.5 }, { key: 1 }])
+    t.throws(() => decode(change), { code: 'DAMAGED' });
+});
+
+test('qcow2: what lies beyond the end of the image reads as zeros', async (t) => {
+  // An empty image of 512 bytes: magic, version, cluster bits, size, and the length and offset of the L1 table.
+  const file = Buffer.alloc(8192);
+  for (const [at, value] of Object.entries({ 0: 0x514649fb, 4: 2, 20: 12, 28: 512, 36: 1, 44: 4096 }))
+    file.writeUInt32BE(value, Number(at));
+  const image = await openQcow2({ sizeBytes: file.length, read: async (at, into) => file.copy(into, 0, at) });
+  const into = Buffer.alloc(1024, 1);
+  await image.read(0, into);
+  t.deepEqual(into, Buffer.alloc(1024));
+});

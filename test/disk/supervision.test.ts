@@ -1,6 +1,6 @@
 /** What keeps a seal from reaching the wrong disk process, and what the agent takes for a hang. */
 import { spawn } from 'node:child_process';
-import { once } from 'node:events';
+import { getEventListeners, once } from 'node:events';
 import { closeSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -110,4 +110,22 @@ test('view: it is pushed after a record is read, so that no host in the record c
   await handlers.getRecord('d');
   await handlers.swapRecord({ id: 'd' });
   t.deepEqual(steps, ['read', 'view', 'read', 'view']);
+});
+
+test('channel: a caller that gives up stops the handler, and leaves no listener', async (t) => {
+  const ends = [];
+  const wireTo = (other) => ({
+    start: (events) => ends.push(events),
+    send: (bytes) => ends[other].message(bytes),
+  });
+  const caller = openChannel({ wire: wireTo(1) }, {});
+  openChannel(
+    { wire: wireTo(0) },
+    { work: (_argument, signal) => Promise.resolve().then(() => signal.aborted) },
+  );
+  const patience = new AbortController();
+  const wasStopped = caller.call('work', null, patience.signal);
+  patience.abort();
+  t.true(await wasStopped);
+  t.deepEqual(getEventListeners(patience.signal, 'abort'), []);
 });

@@ -9,10 +9,13 @@ import {
   settleFence,
 } from '../../agent/table/gc/cutoff.ts';
 import { dropTombstones, healRoot } from '../../agent/table/gc/tombstones.ts';
+import { valueBytesMax } from '../../agent/table/limits.ts';
+import { owner } from '../../agent/table/quorum/owner.ts';
 import { noteLife, readFloor } from '../../agent/table/recovery/life-notes.ts';
 import { acceptorOf } from '../../agent/table/registers/row-acceptor.ts';
 import { placeFinder } from '../../agent/table/storage/keys.ts';
 import { readRow, writeRow } from '../../agent/table/storage/row-store.ts';
+import { mergeRows } from '../../agent/table/sync/merge-rows.ts';
 import { hostId } from '../membership/fake-network.ts';
 import { ballot } from '../register/make.ts';
 import { layouts, testRing } from './network.ts';
@@ -151,4 +154,33 @@ test('cutoff: only tombstones up to it are dropped', async (t) => {
     Object.keys(rows).filter((key) => readRow(keyValue, place, Buffer.from(key))),
     ['fenced', 'live'],
   );
+});
+
+const ownerWorld = async () => ({
+  ...(await fencedOwner()),
+  clock: { wallMs: () => 100 },
+  checkWhole() {},
+  checkReady() {},
+  noteRange() {},
+  groundOf: () => null,
+  splits: () => false,
+});
+const someRow = { table: 'row', partitionKey: 'p', sortKey: 'k' };
+
+test('owner: a deletion below the cutoff is acknowledged, and leaves no new tombstone', async (t) => {
+  const { put, get } = owner(await ownerWorld());
+  const deletion = { ...someRow, stamp: { wallMs: 5, count: 0, host: other }, weight: 0, value: null };
+  t.deepEqual(await put(deletion, other), { kind: 'held' });
+  t.is(get(someRow).row, null);
+});
+
+test('owner: a partition that was never collected closes no time to writers', async (t) => {
+  const { get } = owner({ ...(await ownerWorld()), keyValue: memoryKeyValue() });
+  t.deepEqual(get(someRow), { wallMs: 100, row: null });
+});
+
+test("owner: another owner's copy of a row is held to the size limit", async (t) => {
+  const stamp = { wallMs: 50, count: 0, host: other };
+  const state = { kind: 'lww', stamp, weight: 1, value: new Uint8Array(valueBytesMax + 1) };
+  await t.throwsAsync(mergeRows(await ownerWorld(), 0, [{ ...someRow, state }]), { code: 'TOO_LARGE' });
 });

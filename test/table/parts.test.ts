@@ -2,11 +2,17 @@ import test from 'ava';
 import { coalesce } from '../../agent/base/coalesce.ts';
 import { memoryKeyValue } from '../../agent/store/memory-key-value.ts';
 import { poller } from '../../agent/table/quorum/poll.ts';
+import { reopened } from '../../agent/table/reopened.ts';
+import { batchRecords, paced } from '../../agent/table/rows/paced.ts';
+import { readLww } from '../../agent/table/rows/read-row.ts';
 import { stampSource } from '../../agent/table/rows/rows.ts';
 import { digest, groupKey, placeFinder } from '../../agent/table/storage/keys.ts';
 import { mergeRow } from '../../agent/table/storage/merge-row.ts';
 import { readGroup, scanLeaf, writeRow } from '../../agent/table/storage/row-store.ts';
 import { childrenOf, differences, leafOf, rootOf, xor } from '../../agent/table/storage/tree.ts';
+import { projectQuotas } from '../../agent/table/transaction/quotas.ts';
+import { registerCopier } from '../../agent/table/wide/copy-row.ts';
+import { openStage } from '../../agent/table/wide/stage.ts';
 import { ShoalError } from '../../proto/error.ts';
 import type { RowState } from '../../proto/message/row.ts';
 import { compareStamps, type Stamp } from '../../proto/stamp.ts';
@@ -264,4 +270,87 @@ test('coalesce: who asks during a run shares the next one, which begins after al
   t.is(began.length, 3);
   ends[2]?.();
   await late;
+});
+
+test('stamps: the count starts anew in each millisecond', (t) => {
+  const next = stampSource(a);
+  t.deepEqual(
+    [1, 1, 1, 2, 2].map((nowMs) => next(nowMs).count),
+    [0, 1, 2, 0, 1],
+  );
+});
+
+test('paced: every record comes through, with a pause after each batch', async (t) => {
+  const records = Array.from({ length: 2 * batchRecords + 1 }, (_, index) => index);
+  const [seen, pauses] = [[], []];
+  for await (const record of paced({ sleep: async () => pauses.push(seen.length) }, records))
+    seen.push(record);
+  t.deepEqual(seen, records);
+  t.deepEqual(pauses, [batchRecords, 2 * batchRecords]);
+});
+
+test('reopened: a table is opened only if it is not open yet', (t) => {
+  const { rows, registers } = reopened({
+    declared: (name) => (name === 'old' ? { table: 'open' } : undefined),
+    rows: () => 'rows',
+    registers: () => 'registers',
+  });
+  const schemas = [{ name: 'old' }, { name: 'new' }];
+  t.deepEqual([...schemas.map(rows), ...schemas.map(registers)], ['open', 'rows', 'open', 'registers']);
+});
+
+test('read repair: it expects of a range what the read did, except that it is watched', async (t) => {
+  const stamp = { wallMs: 1, count: 0, host: a };
+  const row = { mark: Uint8Array.of(1), stamp, state: { kind: 'lww', stamp, weight: 0, value: null } };
+  const repairs = [];
+  const outbox = {
+    ask: async (host, _layout, operation) =>
+      operation.do === 'put' ? repairs.push(operation.expects) : { wallMs: 1, row: host === a ? row : null },
+  };
+  const poll = async ({ ask }) =>
+    new Map([
+      [a, await ask(a)],
+      [b, await ask(b)],
+    ]);
+  for (const expects of [undefined, 'closed', 'watched'])
+    await readLww(
+      { outbox, poller: { poll } },
+      { sets },
+      { table: 'thing', partitionKey: 'p', expects },
+      'k',
+    );
+  t.deepEqual(repairs, [undefined, 'closed', 'open']);
+});
+
+test('wide copy: a register is set again if the first attempt was stale', async (t) => {
+  const answers = ['read', 'stale', 'done'];
+  const lead = async () => ({ kind: answers.shift(), value: null, lineage: [] });
+  await registerCopier({ lead, findPlace() {}, chance: { bytes: Buffer.alloc } }, 'thing', Buffer.from)(
+    'p',
+    'k',
+    async () => 'row',
+  );
+  t.deepEqual(answers, []);
+});
+
+test('quota: usage may reach its limit, and may shrink while it is above', async (t) => {
+  const { checkQuota } = projectQuotas({
+    builtIn: { ports: 5, routers: 0, networks: -1 },
+    keyOf: (owner) => ['quota', owner],
+    overQuota: (...facts) => new Error(facts.join()),
+  });
+  const check = (amounts) =>
+    checkQuota({ get: async ([table]) => (table === 'usage' ? 3 : undefined) }, 'p', amounts);
+  await check({ ports: 2, routers: -1, networks: 9, unknown: 9 });
+  await t.throwsAsync(check({ ports: 3 }), { message: 'ports,5,3,3' });
+  await t.throwsAsync(check({ routers: 1 }), { message: 'routers,0,1,3' });
+});
+
+test('wide move: a write that waits too long for the first move is told to try again', async (t) => {
+  const stage = openStage(
+    { formats: { level: () => 2 }, timers: { async sleep() {} }, foundedFormat: 1 },
+    { format: 2, isOnline: false },
+    { moved: { async get() {} } },
+  );
+  await t.throwsAsync(stage.write({}, t.fail, t.fail), { code: 'BUSY' });
 });

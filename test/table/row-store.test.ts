@@ -1,5 +1,6 @@
 import test from 'ava';
 import { memoryKeyValue } from '../../agent/store/memory-key-value.ts';
+import { wholeness } from '../../agent/table/recovery/wholeness.ts';
 import { encodeSortKey, placeFinder, rowKey } from '../../agent/table/storage/keys.ts';
 import { scanGroup, writeRow } from '../../agent/table/storage/row-store.ts';
 import { hostId } from '../membership/fake-network.ts';
@@ -23,4 +24,12 @@ test('row store: a row with a wrong bit that would hide it is no gap in a page',
   bytes[16] = (bytes[16] ?? 0) ^ 2;
   await keyValue.transact((writer) => writer.put(rowKey(place.partition, place.group, sortKey), bytes));
   t.throws(() => scanGroup(keyValue, place, page), { code: 'DAMAGED' });
+});
+
+test('row store: a host that has recovered from a lost disk is still whole after a restart', async (t) => {
+  const world = { ring: { life: 1, onChange: () => () => {} }, keyValue: memoryKeyValue() };
+  const start = () => wholeness(world, async () => {});
+  t.false(start().isWhole);
+  await start().restore(new AbortController().signal);
+  t.true(start().isWhole);
 });

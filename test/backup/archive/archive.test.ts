@@ -11,8 +11,10 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
+import { ensureMarker } from '../../../agent/backup/archive/marker.ts';
 import { dataName } from '../../../agent/backup/archive/names.ts';
 import { openArchive } from '../../../agent/backup/archive/open-archive.ts';
+import { openStore } from '../../../agent/backup/target/open-store.ts';
 import { MiB } from '../../../proto/units.ts';
 import { fakeRuntime } from '../../fake/http.ts';
 import { diskOf, mountTest } from '../../small-disk.ts';
@@ -227,4 +229,12 @@ test('a verification whose host died counts as failed, and does not block the ne
   time.aheadMs += 31_000;
   t.like(await verifier.show(target), { state: 'failed' });
   t.like(await verify(), { state: 'intact', backupId: manifest.id });
+});
+
+test('an intact marker is not written again', async (t) => {
+  const store = openStore({ wallMs: Date.now, monotonicMs: () => 0 }, { url: temporaryFolder(t) });
+  await ensureMarker(store, key, signal);
+  await t.notThrowsAsync(
+    ensureMarker({ ...store, put: () => Promise.reject(new Error('read-only')) }, key, signal),
+  );
 });

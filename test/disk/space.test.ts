@@ -1,0 +1,17 @@
+import test from 'ava';
+import { smallPackSlots } from '../../agent/disk/limits.ts';
+import { withPendingPoint } from '../../agent/disk/point/entries.ts';
+import { planCleaning } from '../../agent/disk/reclaim/survey.ts';
+
+test('cleaning: sparse packs are rewritten only if that frees at least a small pack', (t) => {
+  const rounds = (dead) =>
+    planCleaning({ ownPacks: [{ id: 'pack', live: 1, slots: 1 + dead, leaves: [] }] }).length;
+  t.deepEqual([smallPackSlots - 1, smallPackSlots].map(rounds), [0, 1]);
+});
+
+test('the space of restore points starts at zero with the first point, and only then', (t) => {
+  const pointSpace = { bytes: 5, changes: 1 };
+  const first = withPendingPoint({ snapshots: [], changes: 2, pointSpace }, { id: 'a', cut: 'a' });
+  t.deepEqual(first.pointSpace, { bytes: 0, changes: 2 });
+  t.is(withPendingPoint({ ...first, pointSpace }, { id: 'b', cut: 'b' }).pointSpace, pointSpace);
+});
