@@ -36,6 +36,11 @@ export interface NemesisOptions {
   readonly random?: Prng;
 }
 
+/** Fixes what a scenario otherwise draws from the seed, to provoke a rare bug. */
+export interface Focus extends Partial<Pick<NemesisOptions, 'everyMs' | 'lastMs'>> {
+  readonly faults?: readonly string[];
+}
+
 export interface Nemesis {
   /** Mends everything; the network is fair from then on and every host runs. */
   heal(): void;

@@ -1,4 +1,4 @@
-/** One seed of the quick scenarios. `npm run sim` and `bugs.slow.test.ts` run many more. */
+/** One seed of the quick scenarios. `npm run sim` and the tests in `bugs/` run many more. */
 import test from 'ava';
 import { runSeed } from './scenario.ts';
 import { scenarioOf } from './scenarios.ts';

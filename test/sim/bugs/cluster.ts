@@ -375,30 +375,61 @@ const readableOnly = (reader: KeyValueReader): KeyValueReader => ({
   },
 });
 
-export const clusterBugs = {
+/** A cluster can fail to settle for many other reasons. */
+const rowRot = {
+  focus: { hosts: 3, faults: ['clock jump'], hasRowRot: true, settleMs: 30_000 },
+  seen: /damaged rows/,
+};
+
+export const lossBugs = {
   'a host that answers from a lost disk': voteAfterDiskLoss,
   'a host that takes its lost disk for a new one': forgottenLife,
-  'writes to the newest layout alone while an older one lives': noJointQuorum,
-  'tables that report a copy that they do not make': skippedSync,
+};
+
+export const splitBugs = {
+  'a caller that passes the fence of a range': passedFence,
+  'a range whose heirs take over before they have its rows': switchBeforeCopy,
+  'a range that is collected while it is split': collectedWhileSplit,
+};
+
+export const watchBugs = {
+  'a put that those who watch may miss': passedWatch,
+};
+
+export const rowBugs = {
   'a write that asks nobody for the newest stamp': noStampAsked,
   'a read that writes nothing back': noWriteBack,
   'a read that repairs with a stamp of its own': repairFromWrongVersion,
   'a batch that some owners apply by half': halfBatch,
-  'a caller that passes the fence of a range': passedFence,
-  'a put that those who watch may miss': passedWatch,
-  'a range whose heirs take over before they have its rows': switchBeforeCopy,
-  'a range that is collected while it is split': collectedWhileSplit,
-  'rows acknowledged before fsync': ackBeforeFsync,
-  'a deleted row that leaves no tombstone': noTombstones,
   'a tombstone dropped before all owners have it': aloneInCollecting,
-  'a tombstone dropped though the row was written since': changedMeanwhile,
-  'a chunk sent before its reference stands': earlyCollection,
-  'an upload of a killed agent that is taken for an object': believedClaim,
-  'a reference given back while its upload is under way': forgottenMaker,
-  'references of a host that never comes back that nobody looks for': unseenOrphans,
-  'a chunk deleted by a decision of before it was put again': aba,
-  'an owner that is never told what it missed': lostNotice,
-  'a row served without a look at its checksum': unsealedRows,
-  'a damaged row taken for none': ignoredDamage,
-  'a chunk served without a look at its content': unverifiedRead,
-} satisfies Record<string, ClusterParts>;
+};
+
+export const tableBugs = {
+  'writes to the newest layout alone while an older one lives': { parts: noJointQuorum },
+  'tables that report a copy that they do not make': { parts: skippedSync },
+  'rows acknowledged before fsync': {
+    parts: ackBeforeFsync,
+    focus: { hosts: 3, faults: ['power cut'], everyMs: 500, lastMs: [50] },
+  },
+  'a deleted row that leaves no tombstone': { parts: noTombstones },
+  'a tombstone dropped though the row was written since': { parts: changedMeanwhile },
+  'a row served without a look at its checksum': { parts: unsealedRows, ...rowRot },
+  'a damaged row taken for none': { parts: ignoredDamage, ...rowRot },
+};
+
+export const chunkBugs = {
+  'a chunk sent before its reference stands': { parts: earlyCollection },
+  'an upload of a killed agent that is taken for an object': { parts: believedClaim },
+  'a reference given back while its upload is under way': { parts: forgottenMaker },
+  'references of a host that never comes back that nobody looks for': {
+    parts: unseenOrphans,
+    focus: { hosts: 4, faults: ['pause'], lastMs: [50], wipesUploaders: true },
+    seen: /references are kept|not collected/,
+  },
+  'a chunk deleted by a decision of before it was put again': {
+    parts: aba,
+    focus: { hosts: 1, faults: ['pause'], isHasty: true, usesMax: 2 },
+  },
+  'an owner that is never told what it missed': { parts: lostNotice },
+  'a chunk served without a look at its content': { parts: unverifiedRead },
+};

@@ -13,21 +13,18 @@ const planted =
 
 export const containerBugs = {
   'a batch that is indexed before it is on disk': {
-    seed: 2,
     seen: /is lost|is damaged|does not match/,
     openDirectory: planted(({ append }) => ({
       append: async (...batch) => void append(...batch).catch(() => {}),
     })),
   },
   'a hole that is one block too long': {
-    seed: 1,
     seen: /is lost|is damaged|does not match/,
     openDirectory: planted(({ punch }) => ({
       punch: (container, at, length) => punch(container, at, length + blockBytes),
     })),
   },
   'an empty container that stays': {
-    seed: 1,
     seen: /deleted chunks leave/,
     openDirectory: planted(() => ({ remove: async () => {} })),
   },

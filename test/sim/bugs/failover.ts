@@ -1,4 +1,4 @@
-/** Planted bugs for the `failover` scenario. Each replaces parts of a host, and names a seed that catches it. */
+/** Planted bugs for the `failover` scenario. Each replaces parts of a host. */
 import { instead } from '../instead.ts';
 
 const withPermits = (change) => (parts) => {
@@ -35,9 +35,11 @@ const revokeBlindly = (parts) => {
   return { ...parts, tables: instead(parts.tables, { registers }) };
 };
 
+const longIsolation = { faults: ['isolate'], everyMs: 25_000, lastMs: [45_000] };
+
 export const failoverBugs = {
-  'a stale epoch accepted by a host that returns': { plant: thawOldTerms, seed: 81 },
-  'a guard that freezes 15 s late': { plant: freezeLate, seed: 13 },
-  'a lease that is revoked although it was just renewed': { plant: revokeBlindly, seed: 6 },
-  'both sides resumed after a live migration': { plant: resumeSource, seed: 2 },
+  'a stale epoch accepted by a host that returns': { plant: thawOldTerms, focus: longIsolation },
+  'a guard that freezes 15 s late': { plant: freezeLate, focus: longIsolation },
+  'a lease that is revoked although it was just renewed': { plant: revokeBlindly },
+  'both sides resumed after a live migration': { plant: resumeSource },
 };

@@ -35,12 +35,10 @@ const emptyHalf = {
 export const growthBugs = {
   'a partition that is copied before its rows are indexed under it': {
     parts: readyAtOnce,
-    seed: 1,
     seen: /lacks \d+ rows|not linearizable/,
   },
   'chunks of a new partition that are not fetched from its parent': {
     parts: emptyHalf,
-    seed: 6,
     seen: /lacks chunks/,
   },
 };

@@ -17,14 +17,13 @@ const withoutRescue = (ring) =>
 const noProgress = /no progress/;
 const lost = /no replica is intact/;
 
-/** With the seed that caught each, and what the checkers must say. */
-export const outageBugs: Record<string, OutageBug & { seed: number; seen: RegExp }> = {
+/** With what the checkers must say. */
+export const outageBugs: Record<string, OutageBug & { seen: RegExp }> = {
   'packs that are placed without regard to dead hosts': {
     disks: (world) => ({
       ...world,
       chunks: { ...world.chunks, placement: () => ({ splits: 0, avoided: new Uint8Array(1) }) },
     }),
-    seed: 1,
     seen: noProgress,
   },
   'a disk register with three owners': {
@@ -32,27 +31,22 @@ export const outageBugs: Record<string, OutageBug & { seed: number; seen: RegExp
       ...world,
       tables: instead(world.tables, { registers: ({ name }) => world.tables.registers({ name }) }),
     }),
-    seed: 2,
     seen: noProgress,
   },
   'a reference that waits for its home': {
     ...withSpare({ put: () => Promise.reject(new ShoalError('QUORUM_MISSED', 'There is no spare table')) }),
-    seed: 1,
     seen: noProgress,
   },
   'a collector that overlooks spare references': {
     ...withSpare({ range: async () => ({ entries: [], more: false }) }),
-    seed: 1,
     seen: lost,
   },
   'chunk repair that waits for the layout': {
     parts: { chunkRing: withoutRescue },
-    seed: 1,
     seen: /copies are not restored/,
   },
   'references that stay on one host until the layout settles': {
     parts: { tableRing: withoutRescue },
-    seed: 2,
     seen: lost,
   },
 };

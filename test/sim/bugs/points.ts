@@ -23,11 +23,20 @@ const overlooking =
   };
 
 export const pointBugs = {
-  'a cut that is accepted after its hold has ended': (world) => {
-    const request = (to, method, body, options) =>
-      world.rpc.request(to, method, method === 'disk.cut' ? { ...body, mark: null } : body, options);
-    return { ...world, rpc: instead(world.rpc, { request }) };
+  'a cut that is accepted after its hold has ended': {
+    seen: /is not one instant/,
+    plant: (world) => {
+      const request = (to, method, body, options) =>
+        world.rpc.request(to, method, method === 'disk.cut' ? { ...body, mark: null } : body, options);
+      return { ...world, rpc: instead(world.rpc, { request }) };
+    },
   },
-  'a sweep that ignores older restore points': overlooking('point'),
-  'a sweep that ignores the point of a running backup': overlooking('backup'),
-} satisfies Record<string, DiskBug>;
+  'a sweep that ignores older restore points': {
+    seen: /reading point.*no replica is intact/,
+    plant: overlooking('point'),
+  },
+  'a sweep that ignores the point of a running backup': {
+    seen: /copying backup.*no replica is intact/,
+    plant: overlooking('backup'),
+  },
+} satisfies Record<string, { seen: RegExp; plant: DiskBug }>;

@@ -56,6 +56,8 @@ async function* once(bytes: Uint8Array): AsyncGenerator<Uint8Array, void> {
 }
 
 export interface ContentsWatch {
+  /** With few uses, chunks often become garbage and are then written again. */
+  readonly usesMax?: number;
   /** It is no host of the cluster any more. */
   isOff(host: HostId): boolean;
   /** Nobody tells anything false, nor did lately: what no owner has is lost then. */
@@ -191,6 +193,7 @@ export const contents = (world: World, kinds: number, watch: ContentsWatch): Con
       const [gone] = leaving;
       if (gone && random.chance(0.3)) return release(calls, gone, where);
       const held = live.size > 0 ? random.pick([...live]) : undefined;
+      if (held && live.size > (watch.usesMax ?? Infinity)) return release(calls, held, where);
       if (!held || dice < 0.3) {
         const id = isStripe ? stripeIdOf(bytes, code) : chunkIdOf(bytes);
         const use: Use = { user, bytes, isStripe, id };

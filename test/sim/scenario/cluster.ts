@@ -29,7 +29,7 @@ import { type Client, client } from '../client/driver.ts';
 import { records as openRecords, type Records } from '../client/records.ts';
 import { buildCluster, type Cluster, harms, peopleHarms, rowHarms, until } from '../cluster.ts';
 import type { Disk } from '../disk.ts';
-import { faultKinds, type Nemesis, nemesis } from '../nemesis.ts';
+import { type Focus, faultKinds, type Nemesis, nemesis } from '../nemesis.ts';
 import type { Weather } from '../network.ts';
 import { epochMs } from '../node.ts';
 import { prng } from '../prng.ts';
@@ -104,10 +104,10 @@ const peopleAt = (cluster: Cluster): Nemesis | undefined => {
 };
 
 /** In some runs, drawn apart as well. */
-const rotAt = (cluster: Cluster): Nemesis | undefined => {
+const rotAt = (cluster: Cluster, share: number): Nemesis | undefined => {
   const { world, network, nodes } = cluster;
   const random = prng(world.seed ^ rotSalt);
-  if (!random.chance(rotShare)) return undefined;
+  if (!random.chance(share)) return undefined;
   return nemesis(
     { world, network, nodes },
     {
@@ -130,6 +130,15 @@ const growAt = ({ world, nodes }: Cluster): void => {
   };
   for (let times = 0; times < 3; times++) world.after(random.between(0.05, 0.9) * busyMs, ask);
 };
+
+const wipeSoon = ({ world, nodes, wipe }: Cluster, host: HostId): void =>
+  world.after(world.random.between(0, 30), () => {
+    const victim = nodes.find(({ id }) => id === host);
+    if (!victim || !wipe(victim)) return;
+    world.fault('lost disk');
+    world.tell('fault', `lost disk of ${host}`);
+    victim.start();
+  });
 
 /** Asks everything of every host. */
 const lastReads = async (
@@ -200,15 +209,27 @@ const anyShape: Shape = (random) => ({
   ...{ readShare: random.pick([0.3, 0.6]), rowShare: random.pick([0.3, 0.5, 0.8]) },
 });
 
+export interface ClusterFocus extends Focus {
+  readonly hosts?: number;
+  readonly usesMax?: number;
+  /** A host loses its disk in the middle of its upload. */
+  readonly wipesUploaders?: boolean;
+  readonly isHasty?: boolean;
+  readonly hasRowRot?: boolean;
+  /** A cluster that never settles is busy all this time. */
+  readonly settleMs?: number;
+}
+
 /** @param shape of the records that clients use */
 export const runCluster = async (
   world: World,
   given: ClusterParts,
   shape: Shape = anyShape,
+  focus: ClusterFocus = {},
 ): Promise<Outcome> => {
   const { random } = world;
   const odd = prng(world.seed ^ shapeSalt);
-  const isHasty = odd.chance(hastyShare);
+  const isHasty = odd.chance(hastyShare) || focus.isHasty;
   const isLong = odd.chance(longShare);
   const isFickle = odd.chance(fickleShare);
   const parts = {
@@ -216,12 +237,14 @@ export const runCluster = async (
     ...(isHasty && { chunkSettings: { ...given.chunkSettings, ...hasty } }),
     ...(isFickle && fickle),
   };
-  const size = random.pick([1, 2, 3, 3, 4, 4, 5, 5, 7, 9]);
+  const size = focus.hosts ?? random.pick([1, 2, 3, 3, 4, 4, 5, 5, 7, 9]);
   const ids = Array.from({ length: size }, (_, index) => hostId(index));
   const contents = openContents(world, 4, {
+    usesMax: focus.usesMax,
     isHonest: () => cluster.isHonest(),
     isOff: (host) => cluster.nodes.every(({ id }) => id !== host),
     writing({ ring }) {
+      if (focus.wipesUploaders) wipeSoon(cluster, ring.self);
       const before = [ring.newest, ...losses(world)].join();
       return (id) => {
         const isSame = ring.oldest === ring.newest && [ring.newest, ...losses(world)].join() === before;
@@ -282,19 +305,19 @@ export const runCluster = async (
   if (random.chance(0.4)) removeSoon();
 
   const special = harms(cluster);
-  const chosen = random.sample([...faultKinds, ...Object.keys(special)], 1 + random.int(6));
+  const chosen = focus.faults ?? random.sample([...faultKinds, ...Object.keys(special)], 1 + random.int(6));
   const faults = nemesis(
     { world, network: cluster.network, nodes },
     {
       kinds: faultKinds.filter((kind) => chosen.includes(kind)),
       harms: Object.fromEntries(Object.entries(special).filter(([kind]) => chosen.includes(kind))),
-      everyMs: random.between(0.5, 6) * secondMs,
-      lastMs: [50, secondMs, 5 * secondMs, 15 * secondMs],
+      everyMs: focus.everyMs ?? random.between(0.5, 6) * secondMs,
+      lastMs: focus.lastMs ?? [50, secondMs, 5 * secondMs, 15 * secondMs],
       storm,
     },
   );
   const people = peopleAt(cluster);
-  const rot = rotAt(cluster);
+  const rot = rotAt(cluster, focus.hasRowRot ? 1 : rotShare);
   if (parts.growth) growAt(cluster);
   const meanThinkMs = random.pick([20, 80, 200]);
   const count = 2 + random.int(4);
@@ -332,7 +355,7 @@ export const runCluster = async (
 
   const restMs = world.nowMs();
   const liveIds = () => new Set([...contents.live].map(({ id }) => id));
-  const left = await until(world, settleMs, () => [
+  const left = await until(world, focus.settleMs ?? settleMs, () => [
     ...unrest(nodes, fork.newest),
     ...misplaced(nodes, liveIds(), hasAny),
     ...damaged(nodes),
@@ -368,7 +391,7 @@ export const runCluster = async (
   return done(busy.map((id) => `${id} has more than ${waitingMax} requests under way`));
 };
 
-export const clusterScenario = (parts: ClusterParts = soundParts): Scenario => ({
+export const clusterScenario = (parts: ClusterParts = soundParts, focus?: ClusterFocus): Scenario => ({
   name: 'cluster',
-  run: (world) => runCluster(world, parts),
+  run: (world) => runCluster(world, parts, anyShape, focus),
 });

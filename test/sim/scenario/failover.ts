@@ -15,7 +15,7 @@ import { buildCloud, type Cloud, serverIds } from '../cloud.ts';
 import { unsettled, until } from '../cluster.ts';
 import { diskHarms } from '../disk-faults.ts';
 import { openLateRenewals } from '../late-renewal.ts';
-import { faultKinds, nemesis } from '../nemesis.ts';
+import { type Focus, faultKinds, nemesis } from '../nemesis.ts';
 import { fairWeather } from '../network.ts';
 import { diskProcessesOf } from '../program/disk-processes.ts';
 import type { Scenario } from '../scenario.ts';
@@ -176,7 +176,7 @@ const restartOneAgent = async (cloud: Cloud) => {
   ];
 };
 
-export const failoverScenario = (plantBug = (parts) => parts): Scenario => ({
+export const failoverScenario = (plantBug = (parts) => parts, focus: Focus = {}): Scenario => ({
   name: 'failover',
   async run(world) {
     const { random } = world;
@@ -189,7 +189,7 @@ export const failoverScenario = (plantBug = (parts) => parts): Scenario => ({
     const [first] = cloud.runningOn(serverIds[0]);
     const reconnect = first && world.seed % 3 === 0 ? lateRenewals.cut(cloud.cluster, first.id) : undefined;
     const special = hostHarms(cloud);
-    const chosen = [
+    const chosen = focus.faults ?? [
       ...random.sample(faultKinds, 1 + random.int(3)),
       ...random.sample(Object.keys(special), 1 + random.int(4)),
     ];
@@ -198,8 +198,8 @@ export const failoverScenario = (plantBug = (parts) => parts): Scenario => ({
       {
         kinds: faultKinds.filter((kind) => chosen.includes(kind)),
         harms: Object.fromEntries(Object.entries(special).filter(([kind]) => chosen.includes(kind))),
-        everyMs: random.between(4, 20) * secondMs,
-        lastMs: [50, 3 * secondMs, 20 * secondMs, 45 * secondMs],
+        everyMs: focus.everyMs ?? random.between(4, 20) * secondMs,
+        lastMs: focus.lastMs ?? [50, 3 * secondMs, 20 * secondMs, 45 * secondMs],
         storm,
       },
     );

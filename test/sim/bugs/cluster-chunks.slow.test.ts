@@ -1,0 +1,11 @@
+import test from 'ava';
+import { clusterScenario } from '../scenario/cluster.ts';
+import { chunkBugs } from './cluster.ts';
+import { isCaught } from './search.ts';
+
+for (const [bug, { parts, focus, seen }] of Object.entries(chunkBugs))
+  test.serial(bug, isCaught, {
+    broken: clusterScenario(parts, focus),
+    sound: clusterScenario(undefined, focus),
+    seen,
+  });
