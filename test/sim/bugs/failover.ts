@@ -38,7 +38,10 @@ const revokeBlindly = (parts) => {
 const longIsolation = { faults: ['isolate'], everyMs: 25_000, lastMs: [45_000] };
 
 export const failoverBugs = {
-  'a stale epoch accepted by a host that returns': { plant: thawOldTerms, focus: longIsolation },
+  'a stale epoch accepted by a host that returns': {
+    plant: thawOldTerms,
+    focus: { ...longIsolation, powerDelayMs: 4_000 },
+  },
   'a guard that freezes 15 s late': { plant: freezeLate, focus: longIsolation },
   'a lease that is revoked although it was just renewed': { plant: revokeBlindly },
   'both sides resumed after a live migration': { plant: resumeSource },

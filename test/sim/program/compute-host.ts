@@ -21,7 +21,7 @@ import { openDiskService } from './disk-host.ts';
 const vitalsEveryMs = 1_000;
 
 /** The named methods wait before they act, so that the agent may die or stall there. */
-const slowed = (subject, names, wait, after = () => {}) => ({
+export const slowed = (subject, names, wait, after = () => {}) => ({
   ...subject,
   ...Object.fromEntries(
     names.map((name) => [

@@ -17,6 +17,7 @@ import { diskHarms } from '../disk-faults.ts';
 import { openLateRenewals } from '../late-renewal.ts';
 import { type Focus, faultKinds, nemesis } from '../nemesis.ts';
 import { fairWeather } from '../network.ts';
+import { slowed } from '../program/compute-host.ts';
 import { diskProcessesOf } from '../program/disk-processes.ts';
 import type { Scenario } from '../scenario.ts';
 import type { World } from '../world.ts';
@@ -176,12 +177,26 @@ const restartOneAgent = async (cloud: Cloud) => {
   ];
 };
 
-export const failoverScenario = (plantBug = (parts) => parts, focus: Focus = {}): Scenario => ({
+interface FailoverFocus extends Focus {
+  /** A host that returns then renews its lease before it has stopped the guests that it lost. */
+  readonly powerDelayMs?: number;
+}
+
+const withSlowPower = (parts, { powerDelayMs }: FailoverFocus) => {
+  const wait = () => parts.runtime.timers.sleep(powerDelayMs);
+  return powerDelayMs
+    ? { ...parts, hypervisor: slowed(parts.hypervisor, ['setPower', 'destroy'], wait) }
+    : parts;
+};
+
+export const failoverScenario = (plantBug = (parts) => parts, focus: FailoverFocus = {}): Scenario => ({
   name: 'failover',
   async run(world) {
     const { random } = world;
     const lateRenewals = openLateRenewals();
-    const cloud = await buildCloud(world, (parts) => plantBug(lateRenewals.wrap(parts)));
+    const cloud = await buildCloud(world, (parts) =>
+      plantBug(lateRenewals.wrap(withSlowPower(parts, focus))),
+    );
     const { nodes, network } = cloud.cluster;
     await createServers(cloud);
     await until(world, minuteMs, () => notRunning(cloud));
