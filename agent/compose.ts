@@ -10,7 +10,7 @@ import { openCore } from './compose/core.ts';
 import { readAdminPassword } from './compose/credentials.ts';
 import { apiUrlOf } from './compose/host.ts';
 import { openLeftovers } from './compose/leftovers.ts';
-import { openNode } from './compose/node.ts';
+import { openNode, type StartOptions } from './compose/node.ts';
 import { openOperatorListeners } from './compose/operator-listeners.ts';
 import { openRestoredData } from './compose/restored-data.ts';
 import { retryUntilDone } from './compose/retry.ts';
@@ -39,18 +39,17 @@ export interface Agent {
 export const startAgent = async (
   { runtime }: { readonly runtime: Runtime },
   directory: string,
-  { isHalting = false } = {},
+  options: StartOptions = {},
 ): Promise<Agent> => {
+  const { isHalting = false } = options;
   refuseUnfinishedRestore(directory);
   await using parts = new AsyncDisposableStack();
   const stopping = new AbortController();
-  const node = await openNode(openContext({ runtime, directory, stopping: stopping.signal }, parts), {
-    isHalting,
-  });
+  const node = await openNode(openContext({ runtime, directory, stopping: stopping.signal }, parts), options);
   if ('setAside' in node) {
     await parts.disposeAsync();
     await node.setAside();
-    return startAgent({ runtime }, directory, { isHalting });
+    return startAgent({ runtime }, directory, options);
   }
   const core = await withAlerts(await openCore(node));
   const restoredData = openRestoredData(core);

@@ -36,9 +36,15 @@ interface UnusableStore {
   setAside(): Promise<void>;
 }
 
+export interface StartOptions {
+  readonly isHalting?: boolean;
+  /** Called when the start begins to wait for a host with intact rows, which may never come. */
+  readonly onWait?: () => void;
+}
+
 export const openNode = async (
   context: AgentContext,
-  { isHalting = false } = {},
+  { isHalting, onWait }: StartOptions = {},
 ): Promise<Node | UnusableStore> => {
   const { runtime, directory, config, closing } = context;
   const profile = profiles[config.profile];
@@ -80,15 +86,15 @@ export const openNode = async (
   // A halt asks once: the guests must shut down even if no other host is left.
   const waiting = isHalting ? { ...context, stopping: AbortSignal.abort() } : context;
   if ('fault' in rows) {
-    await awaitOtherCopy(waiting, peer, rows.fault);
+    await awaitOtherCopy(waiting, peer, rows.fault, onWait);
     return { setAside: () => setRowsAside({ runtime }, directory, rows.fault) };
   }
   const hasLayout = layoutStore(sub(keyValue, 'ring'), peer.self).load().history.live.length > 0;
   if (!hasLayout && !openFirstLife(directory).isFirst)
-    await awaitOtherCopy(waiting, peer, 'they are missing or empty');
+    await awaitOtherCopy(waiting, peer, 'they are missing or empty', onWait);
   if (await watermarks.isOutdated(context.stopping)) {
     const why = 'they are out of date, as after restoring a backup';
-    await awaitOtherCopy(waiting, peer, why);
+    await awaitOtherCopy(waiting, peer, why, onWait);
     return {
       async setAside() {
         // The rows go last: if the agent is killed in between, it finds them outdated again.

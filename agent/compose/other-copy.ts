@@ -19,6 +19,7 @@ export const awaitOtherCopy = async (
   { runtime, directory, stopping }: Pick<AgentContext, 'runtime' | 'directory' | 'stopping'>,
   { rpc, roster }: Pick<Peer, 'rpc' | 'roster'>,
   why: string,
+  onWait?: () => void,
 ): Promise<void> => {
   const isIntact = async (host: HostId): Promise<boolean> => {
     const state = await askState(rpc, host);
@@ -32,6 +33,7 @@ export const awaitOtherCopy = async (
         `Cannot use ${directory}/rows: ${why}, and there is no other host to copy them from: restore a backup. ${manual}`,
       );
     if ((await Promise.all(others.map(isIntact))).includes(true)) return;
+    if (asks === 0) onWait?.();
     if (asks % asksPerLogLine === 0)
       runtime.log.error(
         `cannot use the rows of this host: ${why}. The agent waits for a host with intact rows. Start the other hosts. ${manual}`,

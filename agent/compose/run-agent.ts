@@ -15,7 +15,8 @@ export const runAgent = async (world: { readonly runtime: Runtime }, directory: 
   protectFromOomKiller(world.runtime.log);
   const room = openSpareRoom(world.runtime, directory);
   room.give();
-  let agent = await startAgent(world, directory);
+  // A wait for another host must not hold up the boot, or a script that starts the hosts in turn.
+  let agent = await startAgent(world, directory, { onWait: notifyReady });
   room.keep();
   const ended = new Promise<'ended'>((resolve) => {
     for (const signal of ['SIGTERM', 'SIGINT'] as const) process.once(signal, () => resolve('ended'));
@@ -27,6 +28,11 @@ export const runAgent = async (world: { readonly runtime: Runtime }, directory: 
     world.runtime.log.info('stopping', { why });
     await agent.stop();
     if (why === 'ended') return;
-    agent = await startAgent(world, directory);
+    // A start that waits has acknowledged nothing, so a signal can end it where it is.
+    const waits = Promise.withResolvers<void>();
+    const starting = startAgent(world, directory, { onWait: waits.resolve });
+    const next = await Promise.race([starting, waits.promise.then(() => ended)]);
+    if (next === 'ended') return;
+    agent = next;
   }
 };

@@ -34,7 +34,14 @@ test('other copy: a host that is down, still copying or without a layout does no
   };
   const request = async (to) => (to === 'b' && answers[0]) || Promise.reject(new Error('down'));
   const roster = { list: () => (answers.length > 0 ? ['a', 'b', 'c'] : []).map((hostId) => ({ hostId })) };
-  await awaitOtherCopy({ runtime }, { rpc: { self: 'a', request }, roster }, 'they are damaged');
+  let waits = 0;
+  await awaitOtherCopy(
+    { runtime },
+    { rpc: { self: 'a', request }, roster },
+    'they are damaged',
+    () => waits++,
+  );
+  t.is(waits, 1);
   t.deepEqual(answers, [intact]);
   t.is(errors.length, 1);
 });
