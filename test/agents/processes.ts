@@ -7,6 +7,7 @@ import { randomInt } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { signalProcess } from '../../agent/disk/process/run-directory.ts';
 import { allPids } from '../../agent/network/fabric/system/processes.ts';
+import { cleanUpName } from '../runner/process-tree.ts';
 import { until } from '../until.ts';
 
 /** Empty if the file is gone, as with its process or its disk. */
@@ -21,6 +22,7 @@ export const textOf = (path: string): string => {
 /** Runs a shell script when this process has ended, even by SIGKILL. Returns the function that cancels it. */
 export const afterExit = (script: string, ...words: string[]): (() => void) => {
   const child = spawn('sh', ['-c', `read -r _; ${script}`, 'sh', ...words], {
+    argv0: cleanUpName,
     detached: true,
     stdio: ['pipe', 'ignore', 'ignore'],
   });
@@ -29,7 +31,8 @@ export const afterExit = (script: string, ...words: string[]): (() => void) => {
 };
 
 export const markProcesses = () => {
-  const mark = randomInt(2 ** 40, 2 ** 47);
+  // Two runs with the same seed draw the same number.
+  const mark = randomInt(2 ** 40, 2 ** 47) + process.pid;
   const pattern = new RegExp(`^Max file locks +${mark} `, 'm');
   const list = (): number[] =>
     allPids().filter(

@@ -1,4 +1,4 @@
-import { mkdtempDisposableSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempDisposableSync, writeFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -29,6 +29,7 @@ test('every way to fail is reported for its file, and the next file still runs',
     [`${passing} setTimeout(() => { throw new Error('thrown late'); }, 50)`, /thrown late/],
     [`${passing} setTimeout(() => Promise.reject(new Error('rejected late')), 50)`, /rejected late/],
     [`test('a', () => process.exit(0))`, /ended early/],
+    [`${passing} test.serial.only('a', (t) => t.pass())`, /left out/],
     ['', /declares no test/],
   ];
   const results = await run([...failures.map(([source]) => source), passing]);
@@ -39,6 +40,17 @@ test('every way to fail is reported for its file, and the next file still runs',
 test('a file that hangs is killed', async (t) => {
   const [{ tests }] = await run([`test('a', () => { for (;;); })`], { silenceMsMax: 100 });
   t.like(tests, [{ title: 'No result for 0.1 s', outcome: 'failed' }]);
+});
+
+test('an interrupted file keeps its failure, and its clean-up runs', async (t) => {
+  const stopping = new AbortController();
+  const cleaned = join(folder.path, 'cleaned');
+  const source = `import { afterExit } from '${import.meta.resolve('../agents/processes.ts')}';
+    afterExit('touch "$1"', '${cleaned}');
+    test('fails', (t) => t.fail()); test('waits', () => new Promise(() => setInterval(() => {}, 1e6)))`;
+  const results = await run([source], { signal: stopping.signal, onTest: () => stopping.abort() });
+  t.like(results[0].tests[0], { title: 'fails', outcome: 'failed' });
+  await until('it has cleaned up', () => existsSync(cleaned));
 });
 
 test('files share a process but no hooks or variables, and a skip is no pass', async (t) => {

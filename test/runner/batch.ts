@@ -34,12 +34,12 @@ export interface BatchOptions {
   readonly isQuiet?: boolean;
   /** A file fails after this long without any result, unless a test asked for more with `t.timeout`. */
   readonly silenceMsMax?: number;
-  /** Kills the worker. The file that was running gets no result. */
+  /** Kills the worker. The file that was running gets no result, unless one of its tests has failed. */
   readonly signal?: AbortSignal;
   readonly onTest?: (file: string, test: TestResult) => void;
 }
 
-export const hasFailed = ({ tests }: FileResult): boolean =>
+export const hasFailed = ({ tests }: Pick<FileResult, 'tests'>): boolean =>
   tests.some(({ outcome }) => outcome === 'failed');
 
 /** See agent/http/check-answer.ts. */
@@ -87,10 +87,11 @@ const startWorker = (files: readonly string[], options: BatchOptions) => {
   });
 };
 
-const resultOf = ({ type, title, skip, err, duration, logs }): TestResult | undefined => {
+const resultOf = ({ type, title, skip, todo, knownFailing, err, duration, logs }): TestResult | undefined => {
   if (err !== undefined) return { title, outcome: 'failed', error: err, logs };
-  if (type === 'test-passed') return { title, outcome: 'passed', durationMs: duration, logs };
-  return skip ? { title, outcome: 'skipped' } : undefined;
+  if (type === 'test-passed')
+    return { title, outcome: knownFailing ? 'skipped' : 'passed', durationMs: duration, logs };
+  return type === 'selected-test' && (skip || todo) ? { title, outcome: 'skipped' } : undefined;
 };
 
 /** Yields results up to the first file that fails. */
@@ -138,7 +139,7 @@ async function* runWorker(files: readonly string[], options: BatchOptions): Asyn
       if (hasFailed(result)) left.length = 0;
       yield result;
     }
-    if (left.length === 0 || options.signal?.aborted) return;
+    if (left.length === 0 || (options.signal?.aborted && !hasFailed({ tests }))) return;
     record({
       title: hang ?? `The process ended early (${worker.signalCode ?? `status ${worker.exitCode}`})`,
       outcome: 'failed',

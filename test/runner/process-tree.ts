@@ -25,11 +25,15 @@ const treeOf = (root: number) => {
 export const treeCpuSeconds = (root: number): number =>
   treeOf(root).reduce((sum, { ticks }) => sum + ticks, 0) / ticksPerSecond;
 
-/** Kills every process below `root`, except the caller. */
+/** The `argv0` of a process that cleans up after its parent has died, and then ends by itself. */
+export const cleanUpName = 'shoal-clean-up';
+
+/** Kills every process below `root`, except the caller and those that clean up. */
 export const killDescendants = (root: number): void => {
   for (const { pid } of treeOf(root).slice(1).reverse()) {
     try {
-      if (pid !== process.pid) process.kill(pid, 'SIGKILL');
+      const cleansUp = readFileSync(`/proc/${pid}/cmdline`, 'utf8').startsWith(cleanUpName);
+      if (pid !== process.pid && !cleansUp) process.kill(pid, 'SIGKILL');
     } catch {
       // It has ended by itself.
     }

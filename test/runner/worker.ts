@@ -56,6 +56,7 @@ const runFile = async (file: string): Promise<void> => {
   if (serial.length + concurrent.length === 0) throw new Error('It declares no test');
   const { data: error } = await finished;
   if (error) throw error;
+  if (runner.runOnlyExclusive) fail('Tests were left out', 'Remove `.only`, and select tests with --match');
   await setImmediate();
   if (hasFailed) return;
   await once(process, 'beforeExit', { signal: AbortSignal.timeout(drainMsMax) }).catch(() =>
@@ -72,6 +73,7 @@ for (const file of files) {
   if (seed !== undefined) seedRandomness(`${seed} ${file}`);
   await Promise.race([runFile(file), crashed]).catch((error) => fail('Uncaught exception', error));
   for (const reason of unhandled.values()) fail('Unhandled rejection', reason);
+  if (process.exitCode) fail('The file set an exit status', process.exitCode);
   for (const name of Object.keys(process.env)) if (!(name in environment)) delete process.env[name];
   Object.assign(process.env, environment);
 
