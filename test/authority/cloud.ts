@@ -7,7 +7,6 @@ import { registerHooks } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parse } from 'yaml';
-import { initHost } from '../../agent/compose/host.ts';
 import { recordingRuntime } from '../peer/cluster.ts';
 import { takePorts } from '../ports.ts';
 import { until } from '../until.ts';
@@ -59,10 +58,11 @@ const signed = ({ access, secret }, method, url, body) => {
 };
 
 // As on a host without root: programming the kernel for each port would take most of the test's time.
-// It accepts load balancers all the same.
+// It accepts load balancers all the same. Its password hashes are cheap.
 const replaced = Object.entries({
   '/fabric/system/probe.ts': "probeKernel = async () => ({ refusal: 'a test' })",
   '/balancer/placement.ts': 'requireDataPlane = async () => {}',
+  '/identity/limits.ts': 'passwordCost = { memoryCost: 8, timeCost: 1, parallelism: 1 }',
 });
 registerHooks({
   load(url, context, next) {
@@ -74,12 +74,13 @@ registerHooks({
 
 export const startCloud = async () => {
   const data = await mkdtemp(join(tmpdir(), 'shoal-authority-'));
+  // Only now are the hooks in place.
+  const { initHost } = await import('../../agent/compose/host.ts');
   await initHost(
     recordingRuntime(),
     { data, address: '127.0.0.1', port: String(await takePorts(10)) },
     'shoal',
   );
-  // Only now are the hooks in place.
   const { startAgent } = await import('../../agent/compose.ts');
   const agent = await startAgent(recordingRuntime(), data);
   await until('the agent is ready', async () => (await fetch(`${agent.apiUrl}/cluster/v1/ready`)).ok);

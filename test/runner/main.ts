@@ -5,6 +5,7 @@ import { relative } from 'node:path';
 import { InvalidArgumentError, Option, program } from 'commander';
 import { type FileResult, hasFailed, runBatch } from './batch.ts';
 import { costOf, isSlow, recordCost } from './costs.ts';
+import { makeMemoryFolder } from './memory-folder.ts';
 import { printFile, printSummary, printTest } from './report.ts';
 import { openResults, treeName } from './results.ts';
 import { planBatches, runInSlots, slotsPerCore } from './schedule.ts';
@@ -58,8 +59,8 @@ const files = [...new Set((paths.length > 0 ? paths : ['test']).flatMap(filesAt)
   (file) => !(isQuick && isSlow(file)),
 );
 
-const storePath =
-  options.full && `.cache/test-results/${treeName()}-${encodeURIComponent(options.seed)}.jsonl`;
+const tree = options.full && treeName();
+const storePath = tree && `.cache/test-results/${tree}-${encodeURIComponent(options.seed)}.jsonl`;
 const stored = storePath ? openResults(storePath) : undefined;
 const results: FileResult[] = files.flatMap(
   (file) => stored?.passes.find((pass) => pass.file === file) ?? [],
@@ -71,6 +72,7 @@ await setUp(due);
 const stopping = new AbortController();
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => stopping.abort());
 const isVerbose = options.verbose || files.length === 1;
+const quickFolder = process.env.TMPDIR ?? makeMemoryFolder();
 const startMs = performance.now();
 
 await runInSlots(planBatches(due, costOf), options.serial ? 1 : options.concurrency, async (batch) => {
@@ -78,6 +80,7 @@ await runInSlots(planBatches(due, costOf), options.serial ? 1 : options.concurre
   const run = runBatch(batch.files, {
     // Slow files name things that the whole machine shares, such as network namespaces, at random.
     seed: isSlowBatch ? undefined : options.seed,
+    env: quickFolder && !isSlowBatch ? { TMPDIR: quickFolder } : {},
     match: options.match,
     serial: options.serial,
     failFast: options.failFast,
@@ -90,6 +93,10 @@ await runInSlots(planBatches(due, costOf), options.serial ? 1 : options.concurre
     },
   });
   for await (const result of run) {
+    if (tree && tree !== treeName()) {
+      console.error('The source tree has changed, so the run stops. Run it in a checkout that nobody edits.');
+      return stopping.abort();
+    }
     results.push(result);
     stored?.add(result);
     printFile(result);
