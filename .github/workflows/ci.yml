@@ -23,3 +23,5 @@ jobs:
           fetch-depth: 0
       - run: git config --global --add safe.directory "$PWD"
       - run: bash .ci/run
+        env:
+          CI_BASE: ${{ github.event.pull_request.base.sha || github.event.before }}

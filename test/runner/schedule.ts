@@ -15,7 +15,7 @@ const lightCoresMax = 0.6;
 const batchSecondsMax = 120;
 
 /** Cuts a list into consecutive parts of at most `secondsMax`. A longer file is a part of its own. */
-export const cutByTime = (files: readonly string[], costOf: (file: string) => Cost, secondsMax: number) => {
+const cutByTime = (files: readonly string[], costOf: (file: string) => Cost, secondsMax: number) => {
   const parts: string[][] = [];
   let seconds = Number.POSITIVE_INFINITY;
   for (const file of files) {

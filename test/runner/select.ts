@@ -7,9 +7,9 @@ import { selectFiles } from './selection.ts';
 const daySeconds = 86_400;
 const [seconds, ...ranAlready] = process.argv.slice(2);
 const committedAt = Number(git('log', '-1', '--format=%ct'));
-const commits = process.env.CI_BASE
-  ? `${process.env.CI_BASE}..HEAD`
-  : `--max-age=${committedAt - daySeconds}`;
+// After a forced push, the checkout lacks the base.
+const base = process.env.CI_BASE && git('rev-list', '-1', '--ignore-missing', process.env.CI_BASE);
+const commits = base ? `${base}..HEAD` : `--max-age=${committedAt - daySeconds}`;
 const paths = [...new Set(git('log', '--format=', '--name-only', commits).split('\n'))];
 
 const slowFiles = globSync('test/**/*.slow.test.ts', { exclude: ranAlready }).sort();

@@ -19,12 +19,17 @@ test('every module has a slow test, and every entry of the table names one', (t)
 
 test('the rotation reaches every slow file', (t) => {
   const reached = new Set(slowFiles.flatMap((_, day) => select([], day, 600).selected));
-  t.deepEqual([...reached], slowFiles);
+  t.deepEqual([...reached].sort(), slowFiles);
 });
 
 test('each changed module gets a test before any gets two, and what does not fit is named', (t) => {
-  const { selected, leftOut } = select(['agent/backup/port.ts', 'agent/image/port.ts', 'README.md'], 0, 400);
-  const folders = (files) => files.map((file) => file.split('/')[1]);
-  t.deepEqual(folders(selected.slice(2)), ['backup', 'image']);
-  t.is(leftOut.length, globSync('test/{backup,image}/**/*.slow.test.ts').length - 2);
+  const files = ['test/a/rotating', 'test/b/1', 'test/b/2', 'test/c/1', 'test/d/unchanged'];
+  const change = { paths: ['agent/b/port.ts', 'agent/c/port.ts', 'README.md'], day: 0 };
+  t.deepEqual(
+    selectFiles(files, () => ({ wallSeconds: 100 }), change, 300),
+    {
+      selected: ['test/a/rotating', 'test/b/1', 'test/c/1'],
+      leftOut: ['test/b/2'],
+    },
+  );
 });

@@ -1,6 +1,5 @@
 /** Which slow files CI runs: a part that rotates daily, and those of the modules that changed, as far as time allows. */
 import type { Cost } from './costs.ts';
-import { cutByTime } from './schedule.ts';
 
 /** The tests of `agent/NAME` are in `test/NAME`. These modules have more, in files whose names start like this. */
 export const testsElsewhere: Readonly<Record<string, readonly string[]>> = {
@@ -29,7 +28,8 @@ export const testsElsewhere: Readonly<Record<string, readonly string[]>> = {
   volume: ['kubernetes/cinder-csi'],
 };
 
-const rotatingSecondsMax = 240;
+/** About three files a day. No multiple of 7, or the files of weekends would never run. */
+const rotationDays = 45;
 
 /** Is the slow file a test of the module that holds this path? */
 export const isTestOf = (file: string, path: string): boolean => {
@@ -52,7 +52,7 @@ export const selectFiles = (
   { paths, day }: Change,
   secondsMax: number,
 ) => {
-  const parts = cutByTime(slowFiles, costOf, rotatingSecondsMax);
+  const rotating = slowFiles.filter((_, index) => (index + day) % rotationDays === 0);
   const touched = slowFiles
     .filter((file) => paths.some((path) => isTestOf(file, path)))
     .sort((a, b) => costOf(a).wallSeconds - costOf(b).wallSeconds);
@@ -64,7 +64,7 @@ export const selectFiles = (
   const selected: string[] = [];
   const leftOut: string[] = [];
   let secondsLeft = secondsMax;
-  for (const file of new Set([...parts[day % parts.length], ...touched])) {
+  for (const file of new Set([...rotating, ...touched])) {
     const fits = costOf(file).wallSeconds <= secondsLeft;
     if (fits) secondsLeft -= costOf(file).wallSeconds;
     (fits ? selected : leftOut).push(file);
