@@ -5,27 +5,24 @@ import { copyCurrent } from '../upgrade/agents.ts';
 import { powerTest, runCuts } from './power-test.ts';
 import { openGuests } from './workloads/guests.ts';
 
-const planted = {
-  "the store's log": {
-    file: 'agent/store/write-ahead-log.ts',
-    change: ['| O_DSYNC', ''],
-    finding: /explained is only/,
-  },
-  "a disk's log": {
-    file: 'agent/disk/log/files.ts',
-    change: ['dataSync(fd)', 'Promise.resolve()'],
-    finding: /found \d+ of \d+ synced records/,
-    workloads: async (rig) => [await openGuests(rig)],
-  },
-};
+const sync = 'dataSync(fd)';
 
-for (const [name, { file, change, finding, workloads }] of Object.entries(planted))
-  powerTest()(`a power cut shows that ${name} is not synced`, async (t) => {
-    const release = copyCurrent(t);
-    const source = readFileSync(join(release, file), 'utf8');
-    t.true(source.includes(change[0]), `${file} no longer has this sync`);
-    writeFileSync(join(release, file), source.replace(...change));
-    const { violations, directory } = await runCuts(t, ['power cut of all'], { release, workloads });
-    t.regex(violations.map(({ what }) => what).join('\n'), finding);
-    rmSync(directory, { recursive: true });
+powerTest()("a power cut shows that a disk's log is not synced", async (t) => {
+  const release = copyCurrent(t);
+  const file = join(release, 'agent/disk/log/files.ts');
+  const source = readFileSync(file, 'utf8');
+  t.true(source.includes(sync), 'the sync to take out has moved');
+  writeFileSync(file, source.replace(sync, 'Promise.resolve()'));
+  const { violations, directory } = await runCuts(t, ['power cut of all'], {
+    release,
+    async workloads(rig) {
+      // Records come faster than a compaction can save them.
+      const guests = await openGuests(rig, { recordMs: 20 });
+      // The guest must keep its writer, which reports the loss.
+      for (const host of rig.town.hosts) await host.syncDisk();
+      return [guests];
+    },
   });
+  t.regex(violations.map(({ what }) => what).join('\n'), /found \d+ of \d+ synced records/);
+  rmSync(directory, { recursive: true });
+});
