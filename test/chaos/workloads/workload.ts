@@ -44,8 +44,9 @@ export const startWorkloads = ({ api, chance, check }: Rig, workloads: readonly 
       stopping.abort();
       await Promise.all(running);
     },
+    /** In turn: the guests' check reboots them, and the load balancer's needs them. */
     async each(phase: 'settle' | 'verify' | 'clear'): Promise<void> {
-      await Promise.all(workloads.map((workload) => check(workload.name, async () => workload[phase]?.())));
+      for (const workload of workloads) await check(workload.name, async () => workload[phase]?.());
     },
   };
 };
