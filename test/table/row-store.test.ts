@@ -1,7 +1,9 @@
 import test from 'ava';
 import { memoryKeyValue } from '../../agent/store/memory-key-value.ts';
+import { censusRowsMax } from '../../agent/table/limits.ts';
 import { wholeness } from '../../agent/table/recovery/wholeness.ts';
 import { encodeSortKey, placeFinder, rowKey } from '../../agent/table/storage/keys.ts';
+import { rowCensus } from '../../agent/table/storage/row-census.ts';
 import { scanGroup, writeRow } from '../../agent/table/storage/row-store.ts';
 import { hostId } from '../membership/fake-network.ts';
 import { layouts, testRing } from './network.ts';
@@ -32,4 +34,23 @@ test('row store: a host that has recovered from a lost disk is still whole after
   t.false(start().isWhole);
   await start().restore(new AbortController().signal);
   t.true(start().isWhole);
+});
+
+test('row census: many rows are estimated within some percent', async (t) => {
+  const keyValue = memoryKeyValue();
+  const self = hostId(0);
+  const place = placeFinder(testRing(self, layouts([{ version: 1, hosts: [self] }]), 1))('thing', 'p');
+  const state = {
+    kind: 'lww',
+    stamp: { wallMs: 1, count: 0, host: self },
+    weight: 1,
+    value: Uint8Array.of(1),
+  };
+  const rows = 1.2 * censusRowsMax;
+  await keyValue.transact((writer) => {
+    for (let row = 0; row < rows; row++) writeRow(writer, place, encodeSortKey(`${row}`), undefined, state);
+  });
+  const ring = { partitions: [0], isWide: () => false, owners: () => [self] };
+  const estimate = rowCensus({ self, ring, keyValue, clock: { monotonicMs: () => 0 } })();
+  t.true(Math.abs(estimate / rows - 1) < 0.05);
 });
