@@ -24,5 +24,7 @@ export const openCompute = async (parts, settings) => {
     return { socketPath: join(folder, `${diskId}.sock`) };
   };
   const capacity = { vcpus: 10_000, memoryMiB: 1_000_000, diskGiB: 10_000 };
-  return real.openCompute(parts, { ...settings, drivers: { qemu: hypervisor }, capacity });
+  const compute = await real.openCompute(parts, { ...settings, drivers: { qemu: hypervisor }, capacity });
+  // Fake machines write nothing to their local disks.
+  return Object.assign(compute, { promisedBytes: () => 0 });
 };
