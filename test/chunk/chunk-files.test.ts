@@ -6,6 +6,7 @@ import test from 'ava';
 import { chunkIdOf } from '../../agent/chunk/chunk-name.ts';
 import { ringPosition } from '../../agent/chunk/container/position.ts';
 import { openDataDirectory } from '../../agent/chunk/disk/data-directory.ts';
+import { fileCode } from '../../agent/chunk/disk/whole-file.ts';
 import { blockBytes, chunkBytesMax, directBytesMin, indexPageKeys } from '../../agent/chunk/limits.ts';
 import { bufferPool } from '../../agent/chunk/pacing/buffer-pool.ts';
 import { hasCode } from '../../proto/error.ts';
@@ -281,3 +282,8 @@ inBothForms(
     t.is(files.directories[0].retired, undefined);
   },
 );
+
+test('files: only an error can say that a file is missing', (t) => {
+  t.is(fileCode(Object.assign(new Error('missing'), { code: 'ENOENT' })), 'ENOENT');
+  for (const thrown of [undefined, { code: 'ENOENT' }]) t.is(fileCode(thrown), undefined);
+});

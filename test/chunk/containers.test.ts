@@ -6,6 +6,7 @@ import { crc32 } from 'node:zlib';
 import test from 'ava';
 import { chunkIdOf } from '../../agent/chunk/chunk-name.ts';
 import { decodeBatch, encodeBatch, roundToBlocks } from '../../agent/chunk/container/batch.ts';
+import { openChunkIndex } from '../../agent/chunk/container/chunk-index.ts';
 import {
   decodeUsage,
   encodeLocation,
@@ -14,6 +15,7 @@ import {
   sumKeyOf,
   usageKey,
 } from '../../agent/chunk/container/index-keys.ts';
+import { reindex } from '../../agent/chunk/container/recover.ts';
 import { alignedBytesMin, batchRecordsMax } from '../../agent/chunk/limits.ts';
 import { memoryKeyValue } from '../../agent/store/memory-key-value.ts';
 import { sub } from '../../agent/store/namespace.ts';
@@ -284,4 +286,31 @@ test('move: a file that cannot be moved is reported, and stays', async (t) => {
   store.isBroken = true;
   await t.throwsAsync(tidyAll(files), { message: 'broken' });
   await holds(t, files, ids);
+});
+
+test('index: a record gets its lost entry back only if its bytes are intact', async (t) => {
+  const entries = new Map();
+  const parts = {
+    index: { transact: async (work) => work(entries) },
+    copies: { find: (name) => entries.get(name), read: async (_name, { at }) => ['intact', 'zeros'][at] },
+    shelf: { isWhole: (name, bytes) => name === bytes },
+    lock: (_name, work) => work(),
+  };
+  await reindex(
+    parts,
+    {},
+    'container',
+    ['intact', 'punched'].map((name, at) => ({ name, at, length: 1 })),
+  );
+  t.deepEqual([...entries.keys()], ['intact']);
+});
+
+test('index: a deleted chunk leaves no empty digest in the store', async (t) => {
+  const store = memoryKeyValue();
+  const index = openChunkIndex(store, {});
+  const { id } = someChunk();
+  await index.transact((writer) => writer.set(id, { container: '0123456789abcdef', at: 1, length: 1 }));
+  t.truthy(store.get(sumKeyOf(entryKey(id))));
+  await index.transact((writer) => writer.set(id, undefined));
+  t.is(store.get(sumKeyOf(entryKey(id))), undefined);
 });

@@ -1,6 +1,8 @@
 import test from 'ava';
 import { strangersAskedMax } from '../../agent/chunk/limits.ts';
 import { getChunk } from '../../agent/chunk/replica/get-chunk.ts';
+import { getStripe } from '../../agent/chunk/stripe/get-stripe.ts';
+import { stripeIdOfHash } from '../../agent/chunk/stripe/name.ts';
 import { type ErrorCode, hasCode, ShoalError } from '../../proto/error.ts';
 import type { ChunkId, HostId } from '../../proto/ids.ts';
 import { steadyClock, steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
@@ -69,3 +71,35 @@ test('get chunk: the search for a lost chunk asks a bounded number of hosts, and
   await t.throwsAsync(get.anywhere(id, new AbortController().signal), { code: 'DAMAGED' });
   t.deepEqual(asked, [owner, ...others.slice(0, strangersAskedMax).map(({ hostId }) => hostId)]);
 });
+
+/** Each other host fails with its code. */
+const failingHosts = (codes) => ({
+  runtime: { clock: steadyClock, timers: steadyTimers },
+  ring: { self, partitionOf: () => 0, owners: () => [self, owner], holders: () => [owner], dueOf: () => [0] },
+  members: { get() {}, isReachable: () => true, list: () => [{ hostId: owner }, { hostId: former }] },
+  files: { async read() {} },
+  fragments: { async read() {}, has: async () => false, directories: [] },
+  transfer: { get: (host) => Promise.reject(new ShoalError(codes[host], 'no')) },
+  pace: { async book() {} },
+});
+const { signal } = new AbortController();
+
+test('get chunk: a host that sends a damaged copy is reported, and one that has none is not', async (t) => {
+  const reported = [];
+  const get = getChunk({
+    ...failingHosts({ owner: 'DAMAGED', former: 'NOT_FOUND' }),
+    bad: (host) => reported.push(host),
+  });
+  await t.throwsAsync(get.anywhere('ab'.repeat(32), signal), { code: 'DAMAGED' });
+  t.deepEqual(reported, [owner]);
+});
+
+for (const [title, how, silent, code] of [
+  ['a repair does not call it lost while an owner is silent', 'restore', owner, 'UNREACHABLE'],
+  ['a read does not call it lost while a former owner is silent', 'anywhere', former, 'UNREACHABLE'],
+  ['a repair waits for no former owner', 'restore', former, 'DAMAGED'],
+])
+  test(`get stripe: ${title}`, async (t) => {
+    const get = getStripe(failingHosts({ owner: 'NOT_FOUND', former: 'NOT_FOUND', [silent]: 'TIMEOUT' }));
+    await t.throwsAsync(get[how](stripeIdOfHash('ab'.repeat(32), { data: 2, parity: 1 }), signal), { code });
+  });

@@ -1,9 +1,11 @@
 import { randomBytes } from 'node:crypto';
 import test from 'ava';
+import { repair } from '../../agent/chunk/repair/repair.ts';
+import { chunkSyncer } from '../../agent/chunk/repair/sync.ts';
 import type { ChunkId, HostId } from '../../proto/ids.ts';
 import { MiB } from '../../proto/units.ts';
 import { collect, pieces } from '../conform/content.ts';
-import { steadyClock, useVirtualTime } from '../fake/steady-time.ts';
+import { steadyClock, steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
 import { until } from '../until.ts';
 import { startCluster, type TestCluster, type TestHost } from './cluster.ts';
 
@@ -175,4 +177,43 @@ test('layout: a stray that its owner lacks is kept until the owner has fetched i
   for (const index of [0, 1, 2])
     await until('the strays are gone', async () => (await count(cluster, index)) === 0);
   t.true(bytes.equals(await collect(cluster.host(0).chunks.content.read(content))));
+});
+
+test('sync: a new owner is not done until it has fetched a chunk that failed at first', async (t) => {
+  const id = 'ab'.repeat(32);
+  const outcomes = ['later', 'later', 'have'];
+  const sets = ['old', 'new'].map((host, index) => ({ layoutVersion: index + 1, owners: [host], quorum: 1 }));
+  const syncer = chunkSyncer({
+    runtime: { timers: steadyTimers, log: { info() {} } },
+    ring: { self: 'new', newest: 2, partitionCount: 1, ownerSets: () => sets },
+    compare: (_host, _partitions, fetch) => fetch([id]),
+    repair: { mend: async () => new Map([[id, outcomes.shift()]]) },
+  });
+  await syncer.sync(2, new AbortController().signal);
+  t.deepEqual(outcomes, []);
+});
+
+test('repair: checking a chunk that is already here returns its buffer to the pool', async (t) => {
+  const [bytes, returned] = [Uint8Array.of(1), []];
+  const { mend } = repair({
+    clock: steadyClock,
+    ring: { self: 'self', partitionOf: () => 0, owners: () => ['self'] },
+    files: { directories: [{}], read: async () => bytes, has: async () => true },
+    buffers: { give: (buffer) => returned.push(buffer) },
+  });
+  t.deepEqual([...(await mend(['id'], new AbortController().signal))], [['id', 'have']]);
+  t.deepEqual(returned, [bytes]);
+});
+
+test('repair: a host that returns is compared with, but not again for each report that it is alive', async (t) => {
+  await using cluster = await startCluster(2, { settings: { firstTurnMs: 1 } });
+  const requestsAfterReport = async (isDown) => {
+    const before = cluster.rpcLog.length;
+    cluster.setDown(1, isDown);
+    await steadyTimers.sleep(1_000);
+    return cluster.rpcLog.length - before;
+  };
+  await requestsAfterReport(true);
+  t.true((await requestsAfterReport(false)) > 0);
+  t.is(await requestsAfterReport(false), 0);
 });

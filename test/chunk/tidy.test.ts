@@ -1,6 +1,9 @@
 /** Compaction frees blocks as it goes, but only those that it knows to be unused. */
 import test from 'ava';
-import { batchRecordsMax, blockBytes, indexPageKeys } from '../../agent/chunk/limits.ts';
+import { openChunkIndex } from '../../agent/chunk/container/chunk-index.ts';
+import { batchBytesMax, batchRecordsMax, blockBytes, indexPageKeys } from '../../agent/chunk/limits.ts';
+import { memoryKeyValue } from '../../agent/store/memory-key-value.ts';
+import { sub } from '../../agent/store/namespace.ts';
 import { KiB } from '../../proto/units.ts';
 import { holds, putSome, removeAll } from './holdings.ts';
 import { chunkFolder, tidyAll } from './open-files.ts';
@@ -25,4 +28,26 @@ test('compaction: a chunk with a damaged header is kept when a deletion disturbs
   await tidyAll(files);
   t.not(files.locate(kept).path, path);
   await holds(t, files, [headless, kept]);
+});
+
+test('compaction: after an interruption, the chunks that have not moved are found without the index', async (t) => {
+  await using disk = await chunkFolder();
+  const before = await disk.open();
+  const ids = [];
+  for (const size of [batchBytesMax / 2, batchBytesMax / 2, 200 * KiB])
+    ids.push(...(await putSome(before, 1, size)));
+  const { path } = before.locate(ids[0]);
+  const index = openChunkIndex(sub(disk.store, 'chunk-index'), {});
+  await index.transact((writer) =>
+    writer.update(index.get(ids[0]).container, (usage) => ({ ...usage, deadBytes: 2 * usage.bytes })),
+  );
+
+  const files = await disk.open();
+  await files.indexed();
+  await tidyAll(files, () => Promise.reject(new Error('interrupted')));
+  t.not(files.locate(ids[0]).path, path);
+  t.is(files.locate(ids[2]).path, path);
+  const rebuilt = await disk.open({ store: memoryKeyValue() });
+  await rebuilt.indexed();
+  await holds(t, rebuilt, ids);
 });

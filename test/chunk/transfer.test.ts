@@ -172,3 +172,27 @@ test("transfer: a repair waits for its turn at the disks that it reads and write
   t.true(await host.files.check(id));
   t.is(host.serving.out.size, 0);
 });
+
+test('transfer: a host that gives up waiting for a busy sender keeps its share of the places', async (t) => {
+  let handle: Parameters<Bulk['serve']>[1];
+  serveTransfer({
+    bulk: { serve: (_prefix, handler) => (handle = handler) },
+    ring: { checkVersion() {} },
+    files: { directories: [{}], read: async () => Uint8Array.of(1) },
+    buffers: { give() {} },
+    pace: { foreground: (call) => call },
+  });
+  const get = (from, signal?) =>
+    handle({ from, signal, method: 'GET', path: 'ab'.repeat(32), headers: { 'x-shoal-layout': '1' } });
+  const busy = await Promise.all(Array.from({ length: sendInFlightMax }, (_, index) => get(`host${index}`)));
+  const caller = new AbortController();
+  const waiting = get(other, caller.signal);
+  caller.abort(new Error('gave up'));
+  await t.throwsAsync(waiting, { message: 'gave up' });
+  for (const { body } of busy) await Array.fromAsync(body);
+
+  let answers = 0;
+  for (let count = 0; count < sendPerHostMax; count++) void get(other).then(() => answers++);
+  await new Promise(setImmediate);
+  t.is(answers, sendPerHostMax);
+});

@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import test from 'ava';
 import { cut } from '../../agent/chunk/content/cut.ts';
 import { uploadBuffers } from '../../agent/chunk/content/upload-buffers.ts';
+import { contentWriter } from '../../agent/chunk/content/write-content.ts';
 import { bufferBytesMin, chunkBytesMax, fillMsMax, impatientBytesMax } from '../../agent/chunk/limits.ts';
 import { bufferPool } from '../../agent/chunk/pacing/buffer-pool.ts';
 import { gate } from '../../agent/chunk/pacing/gate.ts';
@@ -145,4 +146,25 @@ test('upload buffers: a place is free again however a cut ends', async (t) => {
     for await (const piece of cut(pieces(2), chunkBytesMax, idle, here)) here.buffers.drop(piece);
   }
   t.truthy(await here.buffers.grow(here.buffers.take(bufferBytesMin), MiB, false, idle));
+});
+
+test('upload: one that stores only copies settles no debts of stripes', async (t) => {
+  const settled = [];
+  const kept = (name) => ({
+    debts: { async add() {}, forgive: async () => settled.push(name) },
+    references: { async add() {} },
+    async put() {},
+  });
+  const write = contentWriter({
+    ...world(),
+    buffers: bufferPool(),
+    copies: kept('copies'),
+    stripes: kept('stripes'),
+  });
+  await write(
+    ReadableStream.from([randomBytes(KiB)]),
+    { user: 'u', bytesMax: MiB, digests: [] },
+    new AbortController(),
+  );
+  t.deepEqual(settled, ['copies']);
 });

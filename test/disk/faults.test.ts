@@ -335,3 +335,22 @@ test('janitor: a log that nobody can recover is reported, and recovered when its
   );
   t.true(await holds(await rig.hosts[2].attach('d', 2), bytes));
 });
+
+test('takeover: a repeated request to follow leaves the disk with its writer', async (t) => {
+  await using rig = await startWritten(randomBytes(512), 2);
+  const [a, b] = rig.hosts;
+  await b.attach('d', 2, { follow: true });
+  await b.attach('d', 2, { follow: true });
+  t.is(b.stateOf('d'), 'following');
+  t.is((await rig.record('d')).holder.hostId, a.id);
+});
+
+test('log: it moves off a leaving host, and again when the next one leaves', async (t) => {
+  await using rig = await startWritten(randomBytes(512));
+  const holders = async () => (await rig.record('d')).segments.at(-1).copies.map(({ hostId }) => hostId);
+  for (const { id } of rig.hosts.slice(1)) {
+    rig.faults.leaving = new Set([id]);
+    await until('the log has left the host', async () => !(await holders()).includes(id));
+  }
+  t.deepEqual(await holders(), [rig.hosts[0].id, rig.hosts[1].id]);
+});

@@ -10,11 +10,15 @@ import test from 'ava';
 import { chunkIdOf } from '../../agent/chunk/chunk-name.ts';
 import { openChunkFiles } from '../../agent/chunk/disk/chunk-files.ts';
 import { hedgeMsDefault } from '../../agent/chunk/limits.ts';
+import { checksum, checksumSeed } from '../../agent/disk/cipher.ts';
 import { linkComplaintMs, linkRetryMs } from '../../agent/disk/limits.ts';
 import { chunkLocator } from '../../agent/disk/link/chunk-locator.ts';
+import { openDirect } from '../../agent/disk/link/direct.ts';
 import { openDirectChunks } from '../../agent/disk/link/direct-chunks.ts';
+import { decodeLinkFrame, encodeLinkFrame } from '../../agent/disk/link/frames.ts';
 import { openLinks } from '../../agent/disk/link/links.ts';
 import { openOwnChunks } from '../../agent/disk/link/own-chunks.ts';
+import { openPackReader, slotBytes } from '../../agent/disk/pack/pack-reader.ts';
 import { certificateOf } from '../../agent/peer/bulk/certificate.ts';
 import { pinnedSocket } from '../../agent/peer/bulk/pinned-socket.ts';
 import { newHostKey } from '../../agent/peer/host-key.ts';
@@ -23,6 +27,7 @@ import { openKeyValue } from '../../agent/store/lmdb-key-value.ts';
 import { sub } from '../../agent/store/namespace.ts';
 import { peekAtStore } from '../../agent/store/peek.ts';
 import { ShoalError } from '../../proto/error.ts';
+import { frameKind } from '../../proto/message/peer-frame.ts';
 import { MiB } from '../../proto/units.ts';
 import { takePorts } from '../ports.ts';
 import { shellRuntime } from '../sim/shell-runtime.ts';
@@ -264,4 +269,54 @@ test('own chunks: a chunk is followed when it moves, and absent once it is delet
   }
   await files.remove(id, () => true);
   t.is(await gives(5_000, 200), 'absent');
+});
+
+test('link frames: the payload of a request or an answer travels in front of the rpc frame', (t) => {
+  for (const head of [
+    [frameKind.request, 1, 'method', 1000],
+    [frameKind.answer, 1],
+  ]) {
+    const frame = () => [...head, { bytes: Buffer.from('payload') }];
+    const encoded = encodeLinkFrame(frame());
+    t.is(encoded.indexOf('payload'), 8);
+    t.deepEqual(decodeLinkFrame(encoded.subarray(4)), frame());
+  }
+});
+
+test('own chunks: a read past the end of a chunk fails, and does not hide the chunk', async (t) => {
+  await using folder = await mkdtempDisposable(join(tmpdir(), 'shoal-own-'));
+  const path = join(folder.path, 'container');
+  writeFileSync(path, 'mine, theirs');
+  const read = openOwnChunks(manualTime().runtime, { locate: () => [{ path, at: 0, length: 4 }] });
+  const into = Buffer.alloc(4);
+  t.false(read('id', 1, into));
+  t.true(read('id', 0, into));
+  t.is(String(into), 'mine');
+});
+
+test('own chunks: a block in the middle of a local pack is read without the agent', async (t) => {
+  const pack = { id: 'pack', salt: Buffer.alloc(8), key: null, slots: 3 };
+  const [block, into] = [randomBytes(4096), Buffer.alloc(4096)];
+  const stored = Buffer.alloc(pack.slots * slotBytes);
+  stored.set(block, slotBytes);
+  stored.writeUInt32LE(checksum(block, checksumSeed(pack) + 1), slotBytes + block.length);
+  const reader = openPackReader({
+    readOwn: (_id, at, part) => stored.copy(part, 0, at) === part.length,
+    read: async () => stored,
+  });
+  t.true(await reader.readParts([{ pack, slot: 1, into }]));
+  t.true(into.equals(block));
+});
+
+test('direct reads: inline content, and each stripe by itself, are left to the agent', async (t) => {
+  const relayed = { rpc: { handle() {} }, chunks: {}, content: { read: (content) => [content] } };
+  // With a port beyond the last one, nothing listens.
+  const { content } = openDirect(
+    { runtime: manualTime().runtime, slot: 0, count: 1, relayed, store: {} },
+    { host: '127.0.0.1', port: 65_536 },
+  );
+  const inline = { kind: 'inline', bytes: Uint8Array.of(1) };
+  const stripes = (...ids) => ({ kind: 'chunks', chunks: ids.map((id) => ({ id, isStripe: true })) });
+  t.deepEqual(await Array.fromAsync(content.read(inline)), [inline]);
+  t.deepEqual(await Array.fromAsync(content.read(stripes('a', 'b'))), [stripes('a'), stripes('b')]);
 });

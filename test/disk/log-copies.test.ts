@@ -48,3 +48,23 @@ test('log replication: a copy syncs for a second flush while the first still wai
   }
   t.deepEqual(syncs, [true, true]);
 });
+
+test('log replication: a host is named as failing until its copy takes an append again', async (t) => {
+  const errors = [new Error('no answer')];
+  const retry = Promise.withResolvers();
+  const replicator = openReplicator(
+    {
+      runtime: { timers: { after: () => () => {}, sleep: () => retry.promise } },
+      copies: { read: () => true, async sync() {} },
+      append: async () => errors.length > 0 && Promise.reject(errors.pop()),
+    },
+    { copies: ['own', 'other'].map((name) => ({ name, hostId: name })), quorum: 2 },
+  );
+  replicator.grew(10);
+  void replicator.flush();
+  await setImmediate();
+  t.deepEqual(replicator.failing(), ['other']);
+  retry.resolve();
+  await setImmediate();
+  t.deepEqual(replicator.failing(), []);
+});

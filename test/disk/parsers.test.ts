@@ -217,3 +217,21 @@ test('qcow2: what lies beyond the end of the image reads as zeros', async (t) =>
   await image.read(0, into);
   t.deepEqual(into, Buffer.alloc(1024));
 });
+
+test('nbd: the header and the data of a reply leave in one write', async (t) => {
+  const writes = [];
+  const socket = new Duplex({
+    read() {},
+    writev(parts, done) {
+      writes.push(Buffer.concat(parts.map(({ chunk }) => chunk)).length);
+      done();
+    },
+  });
+  socket.push(Buffer.concat([number(3, 4), option(1), request(0, 1, 0, 512), request(2, 2, 0, 0)]));
+  await serveConnection(
+    socket,
+    { sizeBytes: async () => diskBytes, read: async () => Buffer.alloc(512) },
+    {},
+  );
+  t.is(writes.at(-1), 16 + 512);
+});

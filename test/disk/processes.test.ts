@@ -147,3 +147,10 @@ scripted(
     for (const diskId of ['d', 'a']) t.deepEqual(await (await s.b.attach(2, { diskId })).read(1), [1]);
   },
 );
+
+scripted('upgrade: replacing a process ends as soon as its disks are served again', async (t, s) => {
+  await s.guest.write(0, 1);
+  const states = s.a.disks.replaceProcesses().then(() => s.a.disks.exports().map(({ state }) => state));
+  t.false(await s.waits(states, 5 * secondMs));
+  t.deepEqual(await states, ['serving']);
+});

@@ -18,6 +18,7 @@ import {
   runDirectoryOf,
 } from '../../agent/disk/process/run-directory.ts';
 import { serveProcess } from '../../agent/disk/process/serve-process.ts';
+import { superviseSlot } from '../../agent/disk/process/supervisor.ts';
 import { watchProcess } from '../../agent/disk/process/watchdog.ts';
 import { systemRuntime } from '../../agent/runtime/system/runtime.ts';
 import { memoryProcesses } from './memory-processes.ts';
@@ -128,4 +129,14 @@ test('channel: a caller that gives up stops the handler, and leaves no listener'
   patience.abort();
   t.true(await wasStopped);
   t.deepEqual(getEventListeners(patience.signal, 'abort'), []);
+});
+
+test('supervisor: a process that cannot start is unreachable, and the error says why', async (t) => {
+  const parts = {
+    runtime: systemRuntime({ level: 'error' }),
+    launcher: { hasLogs: () => false, open: () => Promise.reject(new Error('no memory')) },
+    saved: { list: () => [] },
+    stopping: new AbortController().signal,
+  };
+  await t.throwsAsync(superviseSlot(parts, 0).attach(), { code: 'UNREACHABLE', message: /no memory/ });
 });

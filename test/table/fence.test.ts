@@ -11,9 +11,10 @@ import {
 import { dropTombstones, healRoot } from '../../agent/table/gc/tombstones.ts';
 import { valueBytesMax } from '../../agent/table/limits.ts';
 import { owner } from '../../agent/table/quorum/owner.ts';
+import { replaceDamaged } from '../../agent/table/recovery/damaged-rows.ts';
 import { noteLife, readFloor } from '../../agent/table/recovery/life-notes.ts';
-import { acceptorOf } from '../../agent/table/registers/row-acceptor.ts';
-import { placeFinder } from '../../agent/table/storage/keys.ts';
+import { acceptorOf, bareGround } from '../../agent/table/registers/row-acceptor.ts';
+import { placeFinder, rowKey, tombstonesBefore } from '../../agent/table/storage/keys.ts';
 import { readRow, writeRow } from '../../agent/table/storage/row-store.ts';
 import { mergeRows } from '../../agent/table/sync/merge-rows.ts';
 import { hostId } from '../membership/fake-network.ts';
@@ -183,4 +184,47 @@ test("owner: another owner's copy of a row is held to the size limit", async (t)
   const stamp = { wallMs: 50, count: 0, host: other };
   const state = { kind: 'lww', stamp, weight: 1, value: new Uint8Array(valueBytesMax + 1) };
   await t.throwsAsync(mergeRows(await ownerWorld(), 0, [{ ...someRow, state }]), { code: 'TOO_LARGE' });
+});
+
+test('owner: reading a register needs no write transaction', async (t) => {
+  const world = { ...(await ownerWorld()), groundOf: () => bareGround };
+  world.keyValue.transact = () => Promise.reject(new Error('the disk is full'));
+  t.like(await owner(world).register({ ...someRow, request: { kind: 'read' } }, other), { kind: 'state' });
+});
+
+test('owner: a collection may name child ranges, and no other group', async (t) => {
+  const { collect } = owner(await ownerWorld());
+  const naming = (table, partitionKey) => {
+    const fence = { layout: 1, upTo: 20, isOld: false, grows: [{ table, partitionKey }] };
+    return collect({ partition: 0, state: { epoch: 6, decided: 0, cutoff: 10 }, fence }, other);
+  };
+  await t.notThrowsAsync(naming('row/fence', 'p\x001'));
+  await t.throwsAsync(naming('row/fence', 'p'), { code: 'BAD_REQUEST' });
+  await t.throwsAsync(naming('row', 'p\x001'), { code: 'BAD_REQUEST' });
+});
+
+test('cutoff: a damaged tombstone that a live row replaces no longer waits for collection', async (t) => {
+  const { keyValue, place } = await fencedOwner();
+  const sortKey = Buffer.from('damaged');
+  const stateAt = (wallMs, value) => ({
+    kind: 'lww',
+    stamp: { wallMs, count: 0, host: self },
+    weight: 0,
+    value,
+  });
+  await keyValue.transact((writer) => {
+    writeRow(writer, place, sortKey, undefined, stateAt(30, null));
+    writeRow(writer, place, Buffer.from('intact'), undefined, stateAt(40, null));
+    writer.put(rowKey(0, place.group, sortKey), new Uint8Array(40));
+    replaceDamaged(
+      writer,
+      0,
+      [{ group: place.group, sortKey, state: stateAt(50, Uint8Array.of(1)) }],
+      () => [],
+    );
+  });
+  t.deepEqual(
+    [35, 45].map((wallMs) => [...keyValue.range(tombstonesBefore(0, wallMs))].length),
+    [0, 1],
+  );
 });

@@ -1,7 +1,8 @@
 import test from 'ava';
 import type { KeyValue } from '../../agent/store/key-value.ts';
 import { sub } from '../../agent/store/namespace.ts';
-import { rootOf } from '../../agent/table/storage/tree.ts';
+import { digest, encodeSortKey, placeFinder, rowName } from '../../agent/table/storage/keys.ts';
+import { leafOf, rootOf } from '../../agent/table/storage/tree.ts';
 import { ShoalError } from '../../proto/error.ts';
 import { steadyClock, steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
 import { type Cluster, cluster, until } from './cluster.ts';
@@ -157,4 +158,26 @@ test('healing: a host that lost its disk answers only after it has copied what i
   await all.kill(a, { noticed: true });
   t.is((await others.get('p', 'row'))?.size, 9);
   t.deepEqual(await c.tables.registers<{ n: number }>({ name: 'counter' }).get('p', 'r'), { n: 9 });
+});
+
+test('healing: a row that both owners hold is not fetched with a missing row of the same leaf', async (t) => {
+  const all = await cluster(t);
+  const [a, , c] = all.hosts;
+  const { group } = placeFinder(a.ring)('thing', 'p');
+  const digestOf = (key) => digest(rowName(group, encodeSortKey(key)));
+  const keys = Array.from({ length: 300 }, (_, index) => `row-${index}`);
+  const [shared, missing] = Map.groupBy(keys, (key) => leafOf(digestOf(key)))
+    .values()
+    .find(({ length }) => length > 1);
+  const rows = a.tables.rows<Thing>(schema);
+  await rows.put('p', shared, { size: 1 });
+  await until(() => agree(all));
+  await all.kill(c, { noticed: true });
+  await rows.put('p', missing, { size: 1 });
+  const fetched = [];
+  all.net.onRequest = (_to, { operations = [] }) =>
+    fetched.push(...operations.flatMap((each) => (each.do === 'fetch' ? each.keys : [])));
+  await all.restart(c);
+  await until(() => agree(all));
+  t.false(fetched.some((key) => key.equals(digestOf(shared))));
 });

@@ -6,6 +6,7 @@ import { zstdDecompressSync } from 'node:zlib';
 import test from 'ava';
 import { unpack } from 'msgpackr';
 import { openArchive } from '../../../agent/backup/archive/open-archive.ts';
+import { sealedStore } from '../../../agent/backup/archive/sealed-store.ts';
 import { fakeRuntime } from '../../fake/http.ts';
 import { key, readBack } from './rig.ts';
 
@@ -59,4 +60,14 @@ test('a reader written from docs/design/backup-format.md opens it too', (t) => {
     rows.map(({ at }) => at),
     [...Array(rowCount).keys()],
   );
+});
+
+test.serial('reads that follow each other share a buffer', async (t) => {
+  const buffers = new Set();
+  const store = sealedStore(
+    { get: async (_name, buffer) => void buffers.add(buffer), async getOriginal() {} },
+    '',
+  );
+  for (const name of ['a', 'b']) await store.get(name);
+  t.is(buffers.size, 1);
 });

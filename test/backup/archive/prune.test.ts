@@ -2,6 +2,7 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import { openBandwidth } from '../../../agent/backup/archive/bandwidth.ts';
+import { openHolds } from '../../../agent/backup/archive/holds.ts';
 import { dataName } from '../../../agent/backup/archive/names.ts';
 import { keptIds } from '../../../agent/backup/archive/retention.ts';
 import { dayMs, MiB } from '../../../proto/units.ts';
@@ -143,4 +144,25 @@ test('hosts share one bandwidth limit', async (t) => {
     next?.wake();
   }
   t.is(nowMs, 12_000);
+});
+
+test("a cluster's own prune deletes its expired holds, and keeps those of running restores", async (t) => {
+  const deleted = [];
+  const store = {
+    list: () => ['running.11', 'expired.9', 'no-hold', 'older.8'].map((name) => ({ name })),
+    delete: async ({ name }) => deleted.push(name) > 0,
+  };
+  await openHolds({ wallMs: () => 10 }, store).deleteExpired('c1', signal);
+  t.deepEqual(deleted, ['expired.9', 'older.8']);
+});
+
+test("a hold on another cluster's backup does not count in this cluster's prune", async (t) => {
+  const { archives, target, backUp, prune, ids } = await openCluster({ url: temporaryFolder(t) });
+  const other = await openCluster({ url: target.url }, { clusterId: 'c2' });
+  const { manifest } = await other.backUp([], { id: 'same' });
+  await (await archives.open(target)).hold(manifest, { clusterId: 'c1', id: 'r1' });
+  await backUp([], { id: 'same' });
+  await backUp([], { id: 'newest' });
+  t.like(await prune(), { removedBackups: 1, warnings: [] });
+  t.deepEqual(await ids(), ['newest']);
 });

@@ -6,7 +6,7 @@ import { codeOf } from '../../../agent/chunk/stripe/name.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import { MiB } from '../../../proto/units.ts';
 import { collect, pieces, sparseBytes } from '../../conform/content.ts';
-import { useVirtualTime } from '../../fake/steady-time.ts';
+import { steadyClock, useVirtualTime } from '../../fake/steady-time.ts';
 import { until } from '../../until.ts';
 import { startCluster, type TestCluster } from '../cluster.ts';
 
@@ -283,4 +283,20 @@ test('stripes: a move that finds no quorum leaves the old content, and gives bac
   t.deepEqual(await cluster.tables.usedBy('new'), []);
   await until('its fragments are collected', async () => (await cluster.host(1).fragments()).length === 0);
   t.true(bytes.equals(await collect(cluster.host(2).chunks.content.read(content))));
+});
+
+test('stripes: a piece stays in copies if its stored form is too short for a stripe', (t) => {
+  const stays = (piece) => isKeptAs({ kind: 'chunks', chunks: [piece] }, code);
+  t.true(stays({ length: stripeBytesMin - 1 }));
+  t.true(stays({ length: MiB, zstdBytes: stripeBytesMin - 1 }));
+  t.false(stays({ length: MiB, zstdBytes: stripeBytesMin }));
+});
+
+test('stripes: content is converted no faster than the configured rate', async (t) => {
+  await using cluster = await startCluster(1, { settings: { rekeepBytesPerSecond: 10 * oneStripe } });
+  const { content } = await upload(cluster, oneStripe);
+  const startMs = steadyClock.monotonicMs();
+  for (const user of ['first', 'second'])
+    await cluster.host(0).chunks.content.rekeep(content, user, undefined, new AbortController().signal);
+  t.true(steadyClock.monotonicMs() - startMs >= 100);
 });

@@ -1,0 +1,153 @@
+/** The steps of a range split, on a single owner. */
+import test from 'ava';
+import { memoryKeyValue } from '../../agent/store/memory-key-value.ts';
+import { openCutoffs } from '../../agent/table/gc/cutoff.ts';
+import { copyPassesMax, copyRowsFew, splitLooksSpared } from '../../agent/table/limits.ts';
+import { owner } from '../../agent/table/quorum/owner.ts';
+import { poller } from '../../agent/table/quorum/poll.ts';
+import { checkFence } from '../../agent/table/split/fence.ts';
+import { openRangeIndex } from '../../agent/table/split/range-index.ts';
+import { splitWatch } from '../../agent/table/split/split-watch.ts';
+import { splitter } from '../../agent/table/split/splitter.ts';
+import { placeFinder } from '../../agent/table/storage/keys.ts';
+import { scanGroup } from '../../agent/table/storage/row-store.ts';
+import { steadyClock, steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
+import { fakeTables } from '../fake/tables.ts';
+import { hostId } from './cluster.ts';
+import { layouts, testMembers, testRing } from './network.ts';
+
+useVirtualTime(test);
+
+const self = hostId(0);
+const { signal } = new AbortController();
+const children = ['p\x001', 'p\x002'];
+const settings = { splitRows: 2, closeRowsMax: copyRowsFew, lookMs: 10 };
+
+/** Range `p` has the rows a, b and c. */
+const openHost = async (t) => {
+  const keyValue = memoryKeyValue();
+  const ring = testRing(self, layouts([{ version: 1, hosts: [self] }]), 1);
+  const findPlace = placeFinder(ring);
+  const ranges = openRangeIndex({ keyValue, findPlace, formats: { level: () => 9 } }, settings);
+  let count = 0;
+  const put = (table, partitionKey, sortKey, value = Uint8Array.of(1)) =>
+    local.put(
+      { table, partitionKey, sortKey, value, weight: 0, stamp: { wallMs: 1, count: count++, host: self } },
+      self,
+    );
+  const keysOf = (range, table = 'thing') =>
+    scanGroup(keyValue, findPlace(table, range), { from: new Uint8Array(), to: null, limit: 9 }).rows.map(
+      ({ sortKey }) => sortKey,
+    );
+  const fences = {
+    put: (range, key) => put('thing/fence', range, key),
+    get: async (range, key) => keysOf(range, 'thing/fence').includes(key),
+  };
+  const world = {
+    self,
+    ring,
+    keyValue,
+    findPlace,
+    ranges,
+    clock: steadyClock,
+    timers: steadyTimers,
+    log: { with: () => world.log, info() {}, error: (message) => t.fail(message) },
+    members: testMembers(self, [self]),
+    leaders: { of: () => self },
+    cutoffs: openCutoffs({ ring, keyValue, findPlace }),
+    checkWhole() {},
+    noteRange: ranges.note,
+    outbox: { ask: async (_host, _layout, operation) => local[operation.do](operation, self) },
+    maps: fakeTables().registers({ name: 'maps' }),
+    holds: { take: async () => 0, async letGo() {} },
+    families: new Map([['thing', ['thing']]]),
+    fences: new Map([['thing', fences]]),
+  };
+  const local = owner(world);
+  const steps = splitter({ ...world, poller: poller(world) }, settings);
+  const watch = splitWatch({ ...world, splitter: steps }, settings);
+  t.teardown(watch.stop);
+  for (const key of 'abc') await put('thing', 'p', key);
+  return { world, steps, watch, fences, put, keysOf };
+};
+const passLooks = (count) => steadyTimers.sleep(count * settings.lookMs);
+
+test('split: writers are admitted only before a range closes, and the last copy only afterwards', async (t) => {
+  const { world, fences } = await openHost(t);
+  const expecting = (expects) => () =>
+    checkFence(world.keyValue, world.findPlace, { table: 'thing', partitionKey: 'p', expects });
+  t.notThrows(expecting('open'));
+  t.throws(expecting('closed'), { code: 'BUSY' });
+  await fences.put('p', 'closed');
+  t.throws(expecting('open'), { code: 'RANGE_MOVED' });
+  t.notThrows(expecting('closed'));
+  await fences.put('p', 'gone');
+  t.throws(expecting('closed'), { code: 'RANGE_MOVED' });
+});
+
+test('split: a row that is written just before the range closes reaches its child range', async (t) => {
+  const { steps, fences, put, keysOf } = await openHost(t);
+  const raise = fences.put;
+  fences.put = async (range, key) => {
+    if (key === 'closed') await put('thing', 'p', 'late');
+    await raise(range, key);
+  };
+  await steps.split('thing', 'p', 'b', signal);
+  t.deepEqual(
+    children.map((child) => keysOf(child)),
+    [['a'], ['b', 'c', 'late']],
+  );
+});
+
+test('split: it can be finished after a crash that left only one child range marked as complete', async (t) => {
+  const { steps, fences } = await openHost(t);
+  const raise = fences.put;
+  fences.put = (range, key) =>
+    range === children[1] ? Promise.reject(new Error('crash')) : raise(range, key);
+  await t.throwsAsync(steps.split('thing', 'p', 'b', signal), { message: 'crash' });
+  fences.put = raise;
+  await steps.finish('thing', 'p', signal);
+  t.true(await fences.get(children[1], 'born'));
+  t.true(await fences.get('p', 'gone'));
+});
+
+test('split: a range that is written faster than it is copied stays open after a bounded number of passes', async (t) => {
+  const { world, steps, fences, put } = await openHost(t);
+  const { ask } = world.outbox;
+  let passes = 0;
+  world.outbox.ask = async (host, layout, operation) => {
+    const startsPass =
+      operation.do === 'range' && operation.partitionKey === 'p' && operation.from.length === 0;
+    if (startsPass && passes++ < copyPassesMax)
+      await Promise.all(Array.from({ length: copyRowsFew + 1 }, (_, row) => put('thing', 'p', `row${row}`)));
+    return ask(host, layout, operation);
+  };
+  await steps.split('thing', 'p', 'b', signal);
+  t.is(passes, copyPassesMax);
+  t.false(await fences.get('p', 'closed'));
+});
+
+test('split watch: a range that has shrunk to the limit again is not split', async (t) => {
+  const { watch, put, keysOf } = await openHost(t);
+  await put('thing', 'p', 'c', null);
+  watch.start();
+  await passLooks(5);
+  t.deepEqual(
+    children.flatMap((child) => keysOf(child)),
+    [],
+  );
+});
+
+test('split watch: it splits a long range, drops the old rows, and then rests', async (t) => {
+  const { world, watch, keysOf } = await openHost(t);
+  watch.start();
+  await passLooks(10);
+  t.deepEqual(
+    ['p', ...children].map((range) => keysOf(range)),
+    [[], ['a'], ['b', 'c']],
+  );
+  let looks = 0;
+  world.ranges.prune = async () => looks++;
+  await passLooks(splitLooksSpared);
+  t.true(looks <= 1);
+});
