@@ -46,9 +46,8 @@ const mutantsAt = async (source: string): Promise<Mutant[]> => {
   const found = all.filter(
     ({ name, location }) => !which || name.endsWith(`:${which}`) || String(location.start.line + 1) === which,
   );
-  return found.length > 0
-    ? found
-    : refuse(`there is no mutant at ${source}; name code in agent/, cli/ or proto/`);
+  const hint = which ? "a mutant's name changes with its line" : 'name code in agent/, cli/ or proto/';
+  return found.length > 0 ? found : refuse(`there is no mutant at ${source}; ${hint}`);
 };
 
 for (const path of options.tests ?? [])
