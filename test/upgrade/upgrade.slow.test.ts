@@ -49,6 +49,11 @@ const releases = [
     commit: '46e5382',
     refusal: /its data has format \d+, and this release reads formats up to 8/,
   },
+  {
+    format: 9,
+    commit: '86242c95',
+    refusal: /its data has format \d+, and this release reads formats up to 9/,
+  },
 ];
 
 const uploadImage = async (host, token, bytes) => {
