@@ -76,7 +76,7 @@ export const startAgent = async (
     members.setVitals({
       ...compute.vitals(),
       ...(isHalting && { hypervisors: [] }),
-      atMs: runtime.clock.wallMs(),
+      atMs: core.runtime.clock.wallMs(),
       storageUsedBytes: usedBytes,
       storageFreeBytes: freeBytes,
     });

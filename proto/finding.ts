@@ -76,6 +76,10 @@ export const findingTable = {
     'Run "shoal doctor" on the hosts, and repair the storage network or its firewall. Traffic returns by itself.',
   ),
   CLOCK_WRONG: warning('The clock of a host is over 10 seconds off', 'Repair NTP on the host.'),
+  DELETION_HELD: warning(
+    'Nothing expires, because all clocks have jumped or no majority of hosts agrees on the time',
+    'Repair NTP, and start the hosts that are down. If the new time is right, run "shoal clock accept".',
+  ),
   TIMESTAMPS_REFUSED: warning('A host refused writes from the future', 'Check NTP on all hosts.'),
   SETTINGS_PROBLEM: warning(
     'A setting is unknown, unusable or waits for a restart',

@@ -1,11 +1,14 @@
 /** What every step of the start-up gets: the data directory, its settings, and hooks for shutdown and health. */
 
 import type { CheckResult } from '../../proto/finding.ts';
+import { type DeletionEvents, deletionEvents } from '../cluster/deletion-events.ts';
+import { type ClusterClock, clusterClock } from '../membership/clock/cluster-clock.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import { type HostConfig, readConfig } from './host-config.ts';
 
 export interface AgentContext {
-  readonly runtime: Runtime;
+  readonly runtime: Runtime & { readonly clock: ClusterClock };
+  readonly deletions: DeletionEvents;
   readonly directory: string;
   /** The settings as they were when the agent started. */
   readonly config: HostConfig;
@@ -23,12 +26,18 @@ export interface AgentContext {
 }
 
 export const openContext = (
-  { runtime, directory, stopping }: Pick<AgentContext, 'runtime' | 'directory' | 'stopping'>,
+  {
+    runtime,
+    directory,
+    stopping,
+  }: Pick<AgentContext, 'directory' | 'stopping'> & { readonly runtime: Runtime },
   parts: AsyncDisposableStack,
 ): AgentContext => {
   const checks: (() => readonly CheckResult[])[] = [];
+  const deletions = deletionEvents(runtime.timers);
   return {
-    runtime,
+    runtime: { ...runtime, clock: clusterClock(runtime.clock), onDeleted: deletions.note },
+    deletions,
     directory,
     stopping,
     config: readConfig(directory),

@@ -7,11 +7,13 @@ import { makeFolder } from '../base/durable-path.ts';
 import { type Chunks, openChunks } from '../chunk/chunks.ts';
 import { classify, directoryClasses, spaceOf } from '../chunk/class/directories.ts';
 import { systemMeters } from '../chunk/pacing/system-meters.ts';
+import { holdFindings } from '../cluster/clock-findings.ts';
 import { type InviteBook, openInviteBook } from '../cluster/invite-book.ts';
 import type { Keys } from '../cluster/keys/open-keys.ts';
 import { routeFindings } from '../cluster/route-findings.ts';
 import { openSagas, type RunningSagas } from '../flow/sagas.ts';
 import { type OpenJournal, openJournal } from '../journal/open-journal.ts';
+import { type ClockWatch, startClockWatch } from '../membership/clock/clock-watch.ts';
 import type { Formats } from '../membership/formats.ts';
 import { type OwnMembers, openMembers } from '../membership/members.ts';
 import type { MemberCard } from '../membership/port.ts';
@@ -31,6 +33,7 @@ import { profiles } from './profiles.ts';
 export interface Core extends Node {
   readonly members: OwnMembers;
   readonly formats: Formats;
+  readonly clockWatch: ClockWatch;
   readonly ring: OwnRing;
   readonly tables: OpenTables;
   readonly invites: InviteBook;
@@ -82,6 +85,15 @@ export const openCore = async (node: Node): Promise<Core> => {
   node.addHealthCheck(() => routeFindings(peer.storage, members));
   const { formats, rpc } = await openHostFormats({ runtime, peer, members }, directory);
   closing('formats', formats.stop);
+  const clockWatch = startClockWatch({
+    runtime,
+    clock: runtime.clock,
+    rpc,
+    members,
+    keyValue: sub(keyValue, 'clock'),
+  });
+  closing('clock watch', clockWatch.stop);
+  node.addHealthCheck(() => holdFindings(clockWatch.hold()));
 
   const ring = openRing(
     { runtime, rpc, gossip, roster, members, formats, signer: hostSigner, keyValue: sub(keyValue, 'ring') },
@@ -152,6 +164,8 @@ export const openCore = async (node: Node): Promise<Core> => {
     place,
   );
   closing('journal', () => journal.stop());
+  node.deletions.start(journal);
+  closing('deletion events', node.deletions.stop);
   // Each change once: by the host that signed it.
   roster.onChange((fresh) => {
     for (const { by, version, forced, change } of fresh)
@@ -168,6 +182,7 @@ export const openCore = async (node: Node): Promise<Core> => {
     ...node,
     peer: { ...peer, rpc },
     formats,
+    clockWatch,
     members,
     ring,
     tables,

@@ -26,7 +26,14 @@ export const openOperatorApi = (
   const { rpc, roster } = peer;
   const http = frame(listener, journal);
   const directories = [directory, ...chunkDirectories];
-  const state = stateOf({ ring, tables, chunks, clock: runtime.clock, directories, findings: core.findings });
+  const state = stateOf({
+    ring,
+    tables,
+    chunks,
+    clock: runtime.clock.own,
+    directories,
+    findings: core.findings,
+  });
   const health = { rpc, state: () => ({ ...state(), servers: compute.vitals().machines }) };
   ring.followMaintenance(() => compute.upkeep.current()?.hostId);
   core.closing('host events', startHostEvents({ ...core, rpc, isReady }).stop);

@@ -4,6 +4,12 @@
 export interface Clock {
   wallMs(): number;
   monotonicMs(): number;
+  /** Absent outside a cluster. Read it through `deletion.ts`. */
+  readonly agreement?: {
+    agreedMs(): number | undefined;
+    earliestMs(): number;
+    latestMs(): number;
+  };
 }
 
 export interface Timers {
@@ -33,4 +39,6 @@ export interface Runtime {
   readonly timers: Timers;
   readonly chance: Chance;
   readonly log: Log;
+  /** Absent where there is no journal. Call it through `deletion.ts`. */
+  readonly onDeleted?: (action: string, target: string, count: number) => void;
 }

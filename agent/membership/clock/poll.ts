@@ -1,0 +1,85 @@
+/** Asks other hosts for their clocks: a few while they confirm the known time, and all of them before that time changes. */
+import { type Static, Type } from 'typebox';
+import { Compile } from 'typebox/compile';
+import { asShoalError } from '../../../proto/error.ts';
+import type { HostId } from '../../../proto/ids.ts';
+import type { Rpc } from '../../peer/port.ts';
+import type { Members } from '../port.ts';
+import { clamp, majorityOffset, type Reading } from './agreement.ts';
+import type { ClusterClock } from './cluster-clock.ts';
+import { agreeWithinMs, answerMsMax, sampleSize } from './limits.ts';
+
+export const clockMethod = 'members.clock';
+/** Up to 0.9.0 a host tells its clock only as a part of its health. */
+const olderMethod = 'cluster.state';
+
+const Answer = Type.Object({
+  wallMs: Type.Number(),
+  trustedMs: Type.Optional(Type.Number()),
+  hasJumped: Type.Optional(Type.Boolean()),
+});
+type Answer = Static<typeof Answer>;
+export const answerSchema = Compile(Answer);
+
+export interface PollParts {
+  readonly clock: ClusterClock;
+  readonly rpc: Rpc;
+  readonly members: Members;
+}
+
+interface Poll {
+  readonly offsetMs: number | undefined;
+  readonly others: readonly Reading[];
+}
+
+export const ownOffsetMs = ({ own }: ClusterClock): number => own.wallMs() - own.monotonicMs();
+
+export const answerOf = ({ own, known }: ClusterClock): Answer => ({
+  wallMs: own.wallMs(),
+  ...(known.trustedOffsetMs !== undefined && { trustedMs: own.monotonicMs() + known.trustedOffsetMs }),
+  // A host that was off has not seen the jump happen, and must not keep others from taking a power-off for one.
+  hasJumped: known.gap?.kind === 'jump' && !known.mayHaveBeenOff,
+});
+
+const read = async ({ clock, rpc }: PollParts, host: HostId, signal: AbortSignal): Promise<Reading[]> => {
+  const ask = (method: string): Promise<unknown> =>
+    rpc.request(host, method, {}, { timeoutMs: answerMsMax, signal });
+  const sentMs = clock.monotonicMs();
+  const answer = await ask(clockMethod)
+    .catch((error: unknown) => asShoalError(error).code === 'NOT_IMPLEMENTED' && ask(olderMethod))
+    .catch(() => undefined);
+  if (!answerSchema.Check(answer)) return [];
+  const { wallMs, trustedMs, hasJumped } = answer;
+  // It answered at some moment of the exchange. Take the one that fits this host's clock best.
+  const answeredMs = clamp(wallMs - ownOffsetMs(clock), sentMs, clock.monotonicMs());
+  const trustedOffsetMs = trustedMs === undefined ? undefined : trustedMs - answeredMs;
+  return [{ wallOffsetMs: wallMs - answeredMs, trustedOffsetMs, hasJumped }];
+};
+
+export const pollClocks = async (parts: PollParts, signal: AbortSignal): Promise<Poll> => {
+  const { clock, members } = parts;
+  const all = members.list().map(({ hostId }) => hostId);
+  const up = all.filter((host) => members.isReachable(host)).sort();
+  const next = [...up.filter((host) => host > members.self), ...up.filter((host) => host < members.self)];
+  if (next.length + 1 <= all.length / 2) return { offsetMs: undefined, others: [] };
+
+  const poll = async (hosts: readonly HostId[], outOf: number): Promise<Poll> => {
+    const others = (await Promise.all(hosts.map((host) => read(parts, host, signal)))).flat();
+    return { offsetMs: majorityOffset([{ wallOffsetMs: ownOffsetMs(clock) }, ...others], outOf), others };
+  };
+  if (next.length > sampleSize) {
+    const sample = await poll(next.slice(0, sampleSize), sampleSize + 1);
+    const { majorityOffsetMs, trustedOffsetMs } = clock.known;
+    // A host that has just started knows no time, but its neighbours may.
+    const knownOffsets =
+      majorityOffsetMs === undefined
+        ? [trustedOffsetMs, ...sample.others.map((other) => other.trustedOffsetMs)]
+        : [majorityOffsetMs];
+    const isConfirmed = (offsetMs: number | undefined): boolean =>
+      offsetMs !== undefined &&
+      sample.offsetMs !== undefined &&
+      Math.abs(sample.offsetMs - offsetMs) <= agreeWithinMs;
+    if (knownOffsets.some(isConfirmed)) return sample;
+  }
+  return poll(next, all.length);
+};
