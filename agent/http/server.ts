@@ -75,6 +75,9 @@ const badUrl: Work = async ({ path }) => {
 /** `/compute/` and `/compute` are one path; where a wildcard ends it the slash before that counts. */
 const bareOf = (path: string): string => (path.endsWith('*') ? path : path.replace(/\/+$/, ''));
 
+/** Empty unless it is a plain word. */
+const firstSegmentOf = (path: string): string => /^\/([\w-]+)(?:[/?]|$)/.exec(path)?.[1] ?? '';
+
 /** Both forms that OpenStack clients use: `/compute` and `/compute/`. */
 const formsOf = ({ path, exact }: Place): readonly string[] => {
   if (path.endsWith('*') || exact) return [path];
@@ -94,6 +97,8 @@ export const openHttp = (
   const { frontend = plainFrontend } = settings;
   const shapes = new Map<ApiName, ErrorShape>();
   const places = new Map<string, Place>();
+  /** By the first segment of their paths. */
+  let unregistered = new Map<string, Place[]>();
   const served: Served[] = [];
   const desk: Desk = {
     runtime: { ...runtime, log: runtime.log.with({ part: 'http' }) },
@@ -122,6 +127,7 @@ export const openHttp = (
     },
   });
   const dispatch = (raw: IncomingMessage, reply: ServerResponse): void => {
+    if (unregistered.size > 0) registerFor(raw.url ?? '');
     const found = router.find(anyMethod, raw.url ?? '');
     if (found && isKnown(raw.method))
       found.handler(raw, reply, found.params, found.store, found.searchParams);
@@ -161,7 +167,17 @@ export const openHttp = (
       });
   };
 
-  const registerAll = (): void => {
+  /** The router compiles code for each path, so it gets an API's paths only with the first request for one. */
+  const registerFor = (url: string): void => {
+    const segment = firstSegmentOf(url);
+    // The router also reads escapes and absolute URLs, so any other target can mean any API.
+    for (const each of segment === '' ? unregistered.keys() : ['', segment]) {
+      for (const place of unregistered.get(each) ?? []) register(place);
+      unregistered.delete(each);
+    }
+  };
+
+  const completePlaces = (): void => {
     for (const api of apis)
       for (const path of [apiPrefix[api], `${apiPrefix[api]}/*`]) {
         const place = placeAt(api, path);
@@ -170,8 +186,8 @@ export const openHttp = (
     for (const place of places.values()) {
       const get = place.works.get('GET');
       if (get && !place.works.has('HEAD')) place.works.set('HEAD', get);
-      register(place);
     }
+    unregistered = Map.groupBy(places.values(), ({ path }) => firstSegmentOf(path));
   };
 
   return {
@@ -201,7 +217,7 @@ export const openHttp = (
       authenticate = next;
     },
     async start() {
-      registerAll();
+      completePlaces();
       const bound = await server.start(address);
       desk.runtime.log.info('listening', { ...bound });
       return bound;

@@ -638,3 +638,12 @@ test('http: a route served twice is a bug that stops the start', async (t) => {
     { message: /served twice/ },
   );
 });
+
+test("a server's first request finds its route, also with an escape or a host before the API's name", async (t) => {
+  for (const prefix of ['/compute', '/%63ompute', 'http://cloud/compute']) {
+    const { port } = await start(t);
+    const target = { host: '127.0.0.1', port, path: `${prefix}/v2.1/fail/CONFLICT`, agent: false };
+    const answer = await new Promise((resolve) => get(target, resolve));
+    t.is(answer.resume().statusCode, 409, prefix);
+  }
+});
