@@ -2,6 +2,7 @@
 // Agents preload this, so it is JavaScript.
 import { createHash } from 'node:crypto';
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { stripTypeScriptTypes } from 'node:module';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 
@@ -36,7 +37,7 @@ const keep = (folder, path, text) => {
 };
 
 /** One file in `room` for each `name`, so that the folder does not grow with each release. */
-export const kept = (room, name, source, make) => {
+const kept = (room, name, source, make) => {
   const folder = join(cache, room);
   const path = join(folder, `${hash(name)}.js`);
   const end = `\n// ${hash(process.version, source)}\n`;
@@ -46,3 +47,7 @@ export const kept = (room, name, source, make) => {
   keep(folder, path, text + end);
   return text;
 };
+
+/** A source file without its types. The build fills this cache, so that the first start after `npm ci` is as quick as later ones. */
+export const erasedSource = (url, source = readFileSync(new URL(url), 'utf8')) =>
+  kept('erased', String(url), source, () => stripTypeScriptTypes(source));

@@ -5,10 +5,11 @@
  * therefore stay where the code expects them, and stack traces keep the source's file names and line numbers.
  */
 
-import { cpSync, existsSync, globSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { stripTypeScriptTypes } from 'node:module';
+import { cpSync, existsSync, globSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import manifest from '../../package.json' with { type: 'json' };
+import { erasedSource } from '../kept.js';
 import { bundleLibraries } from './bundle-libraries.ts';
 import { writeClientTypes } from './client-types.ts';
 
@@ -16,7 +17,7 @@ export const sourceRoot = join(import.meta.dirname, '../..');
 
 /** Strips the types, and redirects each string that is the relative path of a source file to the compiled file. */
 const compile = (file: string): string =>
-  stripTypeScriptTypes(readFileSync(file, 'utf8')).replace(/'([\w./-]+)\.ts'/g, (literal, path: string) =>
+  erasedSource(pathToFileURL(file)).replace(/'([\w./-]+)\.ts'/g, (literal, path: string) =>
     existsSync(join(dirname(file), `${path}.ts`)) ? `'${path}.js'` : literal,
   );
 
@@ -32,7 +33,7 @@ export const build = (dist: string): void => {
 
   const modules: string[] = [];
   for (const file of globSync('**/*.ts', { cwd: dist, exclude: ['**/*.d.ts'] })) {
-    const text = compile(join(dist, file));
+    const text = compile(join(sourceRoot, file));
     writeFileSync(join(dist, file.replace(/ts$/, 'js')), text);
     modules.push(text);
   }

@@ -5,7 +5,6 @@
 import { createHash } from 'node:crypto';
 import { existsSync, globSync, readdirSync, readFileSync, realpathSync } from 'node:fs';
 import { link, mkdir, rename, rm } from 'node:fs/promises';
-import { stripTypeScriptTypes } from 'node:module';
 import { join } from 'node:path';
 import { bundleLibraries } from '../../cli/packaging/bundle-libraries.ts';
 import { systemPackages } from '../../cli/system-packages.ts';
@@ -75,11 +74,11 @@ const initrdScript = `mount -t tmpfs tmpfs /tmp; cd /tmp; mkdir bin dev modules 
 /** Loading sources takes minutes under emulation. This fills the cache of cli/erased.js, and bundles the libraries. */
 const compile = async (tree: string) => {
   process.env.XDG_CACHE_HOME = nestedCache;
-  const { kept } = await import('../../cli/kept.js');
+  const { erasedSource } = await import('../../cli/kept.js');
   const modules: string[] = [];
   for (const file of globSync('{agent,cli,proto,test}/**/*.ts', { cwd: tree, exclude: ['**/*.d.ts'] })) {
     const source = readFileSync(join(tree, file), 'utf8');
-    const text = kept('erased', `file://${nestedTree}/${file}`, source, () => stripTypeScriptTypes(source));
+    const text = erasedSource(`file://${nestedTree}/${file}`, source);
     if (!file.startsWith('test/')) modules.push(text);
   }
   bundleLibraries(modules, join(tree, 'dist/vendor'));

@@ -74,6 +74,7 @@ const startWorker = (files: readonly string[], options: BatchOptions) => {
     ...launcher,
     '--disable-warning=ExperimentalWarning',
     '--no-parallel-scavenge',
+    `--import=${import.meta.resolve('../../cli/erased.js')}`,
     `--import=${import.meta.resolve('../../cli/bundled.js')}`,
     join(import.meta.dirname, 'worker.ts'),
     JSON.stringify({ files, seed, match, serial, failFast, hasReaper: launcher[0] === 'tini' }),

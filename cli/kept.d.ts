@@ -1,0 +1,1 @@
+export const erasedSource: (url: URL | string, source?: string) => string;
