@@ -15,6 +15,7 @@ import { openSentIndexes, type SentIndex } from './archive/sent-index.ts';
 import { openWriter } from './archive/writer.ts';
 import { type Checks, withCommit, withDamage } from './checks.ts';
 import type { Archives, Target, Targets } from './port.ts';
+import { targetIdleMs, throttledMsMax } from './target/limits.ts';
 import { openStore } from './target/open-store.ts';
 import type { TargetStore } from './target/port.ts';
 
@@ -24,7 +25,8 @@ const freshMs = 5 * secondMs;
 
 /** What all work of this host on one target shares. */
 interface Link {
-  readonly store: TargetStore;
+  /** By how long they wait for a target that throttles. */
+  readonly stores: Map<number, TargetStore>;
   readonly uploads: Gate;
   readonly pace: Pace;
   checkedAtMs: number;
@@ -56,7 +58,7 @@ export const openArchives = (parts: {
     const { id, url, endpoint, region, credentials, caCertificate, key } = target;
     const name = JSON.stringify([id, url, endpoint, region, credentials, caCertificate, key]);
     const link = links.get(name) ?? {
-      store: openStore(clock, target),
+      stores: new Map(),
       uploads: gate(uploadsMax),
       pace: bandwidth.paceOf(id),
       checkedAtMs: Number.NEGATIVE_INFINITY,
@@ -65,20 +67,32 @@ export const openArchives = (parts: {
     return link;
   };
 
-  const storeOf = async (target: Target, signal: AbortSignal, trustedMs = 0): Promise<SealedStore> => {
+  const plainStoreOf = (target: Target, throttledMs: number): TargetStore => {
+    const { stores } = linkOf(target);
+    const store = stores.get(throttledMs) ?? openStore(clock, target, targetIdleMs, throttledMs);
+    stores.set(throttledMs, store);
+    return store;
+  };
+
+  const storeOf = async (
+    target: Target,
+    signal: AbortSignal,
+    { trustedMs = 0, throttledMs = 0 } = {},
+  ): Promise<SealedStore> => {
+    const store = plainStoreOf(target, throttledMs);
     const link = linkOf(target);
     if (link.limit?.bytesPerSecond !== target.bytesPerSecond) link.limit = undefined;
     if (clock.monotonicMs() - link.checkedAtMs >= trustedMs) {
-      await checkMarker(link.store, target.key, signal);
+      await checkMarker(store, target.key, signal);
       link.checkedAtMs = clock.monotonicMs();
     }
-    return sealedStore(link.store, target.key);
+    return sealedStore(store, target.key);
   };
 
   const folderOf = async (target: Target, signal: AbortSignal): Promise<OwnFolder> => ({
     runtime,
     clusterId,
-    store: await storeOf(target, signal),
+    store: await storeOf(target, signal, { throttledMs: throttledMsMax }),
     index: indexOf(target.id),
     async foundDamage(backupId, error) {
       const nowMs = clock.wallMs();
@@ -100,12 +114,12 @@ export const openArchives = (parts: {
   return {
     indexOf,
     pace,
-    open: async (target, signal = new AbortController().signal) =>
-      archiveIn(runtime, await storeOf(target, signal)),
+    open: async (target, signal = new AbortController().signal, throttledMs = 0) =>
+      archiveIn(runtime, await storeOf(target, signal, { throttledMs })),
     writer: async (target, signal) =>
       openWriter(
         {
-          store: await storeOf(target, signal, freshMs),
+          store: await storeOf(target, signal, { trustedMs: freshMs }),
           index: indexOf(target.id),
           clusterId,
           uploads: linkOf(target).uploads,
@@ -117,7 +131,7 @@ export const openArchives = (parts: {
       ),
     damageFoundAtMs: async (target) => (await checks.get(target.id)).damageFoundAtMs ?? 0,
     async checkObjects(target, signal) {
-      await repairMarker(linkOf(target).store, target.key, signal);
+      await repairMarker(plainStoreOf(target, throttledMsMax), target.key, signal);
       await findLost(await folderOf(target, signal), signal);
     },
     async prune(target, options) {

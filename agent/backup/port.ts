@@ -38,8 +38,8 @@ export interface Targets {
 }
 
 export interface Archives {
-  /** Checks the key and the format. Reads are not limited by the target's bandwidth. */
-  open(target: Target, signal?: AbortSignal): Promise<Archive>;
+  /** Checks the key and the format. Reads are not limited by the target's bandwidth. Each waits out 429 and 503 for `throttledMs`. */
+  open(target: Target, signal?: AbortSignal, throttledMs?: number): Promise<Archive>;
   /** All writers of all hosts share the target's bandwidth. The signal ends all of the writer's work. */
   writer(target: Target, signal: AbortSignal): Promise<ArchiveWriter>;
   /** For the start of a run: notices objects that are gone from the target, so that they are sent again. Deletes nothing. */

@@ -123,7 +123,8 @@ export const openProbe = (parts: {
   const removeProbes = async (store: SealedStore, name: string, signal: AbortSignal): Promise<string[]> => {
     let isRefused = false;
     for await (const object of store.list(folder, signal))
-      if (object.name.startsWith(name)) isRefused ||= !(await store.delete(object, signal));
+      if (object.name.startsWith(name))
+        isRefused ||= (await store.delete(object, signal)).state === 'refused';
     const warning =
       'The target refuses deletes, because of Object Lock or its credentials. ' +
       'Backups work, but expired ones keep their space until they can be deleted';

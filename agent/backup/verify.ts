@@ -10,6 +10,7 @@ import { type VerifyHooks, verifyObjects } from './archive/verify-objects.ts';
 import type { OwnArchives } from './archives.ts';
 import { type Check, type Checks, withDamage, withIntact } from './checks.ts';
 import type { Target } from './port.ts';
+import { throttledMsMax } from './target/limits.ts';
 
 const renewMs = secondMs;
 /** Without a renewal for this long, its host is taken for dead. */
@@ -110,7 +111,7 @@ export const openVerifier = (parts: {
 
   /** No backup can be restored while the marker is damaged. */
   const open = (target: Target, signal: AbortSignal): Promise<Archive> =>
-    archives.open(target, signal).catch(async (thrown) => {
+    archives.open(target, signal, throttledMsMax).catch(async (thrown) => {
       const nowMs = clock.wallMs();
       if (hasCode(thrown, 'DAMAGED'))
         await checks.change(target.id, (check) =>

@@ -16,6 +16,7 @@ import type { Archive, Manifest } from '../backup/archive/port.ts';
 import { chooseBackup } from '../backup/restore/choose-backup.ts';
 import { holderOf } from '../backup/restore/fetch-rest.ts';
 import { importBackup } from '../backup/restore/import-backup.ts';
+import { throttledMsMax } from '../backup/target/limits.ts';
 import { writeFileAtomic } from '../base/atomic-file.ts';
 import { findKey } from '../cluster/settings/setting-key.ts';
 import { openAdminAccess } from '../identity/admin-access.ts';
@@ -142,7 +143,7 @@ export const restoreHost = async (
   const directory = options.data;
   const planned = planConfig(options);
   await requireStorageAddress(planned);
-  const archive = await openArchive(runtime, request.access);
+  const archive = await openArchive(runtime, request.access, undefined, throttledMsMax);
   const manifest = chooseBackup(await archive.backups(), request);
 
   using _lock = { [Symbol.dispose]: lockData(directory).release };

@@ -74,6 +74,11 @@ export const connectAttemptMs = 5 * secondMs;
 export const outsideAttemptsMax = 5;
 export const outsideBackoffMs = 200;
 export const outsideRetryForMs = 45 * secondMs;
+/** The pauses that a server may ask for with Retry-After, in all, unless the caller allows more. */
+export const outsidePausesMs = 15 * secondMs;
+export const outsideBackoffMsMax = 15 * secondMs;
+/** Of a server's own words in an error. */
+export const serverMessageLengthMax = 200;
 export const redirectsMax = 10;
 /** For the abort of a failed upload, whose own signal may be spent. */
 export const abortUploadMs = 10 * secondMs;

@@ -77,7 +77,12 @@ export const openHolds = (clock: Pick<Clock, 'wallMs'>, store: SealedStore) => {
     async deleteExpired(clusterId: string, signal: AbortSignal): Promise<void> {
       for await (const object of store.list(folderOf(clusterId, 'holds'), signal)) {
         const untilMs = untilMsOf(object.name);
-        if (untilMs > 0 && untilMs < clock.wallMs() && !(await store.delete(object, signal))) return;
+        if (
+          untilMs > 0 &&
+          untilMs < clock.wallMs() &&
+          (await store.delete(object, signal)).state === 'refused'
+        )
+          return;
       }
     },
   };

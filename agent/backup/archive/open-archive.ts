@@ -2,6 +2,7 @@
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import { boundedMap } from '../../base/bounded-map.ts';
 import type { Runtime } from '../../runtime/ports.ts';
+import { targetIdleMs } from '../target/limits.ts';
 import { openStore } from '../target/open-store.ts';
 import { walkTree } from './blob-tree.ts';
 import { noBackup, openHolds } from './holds.ts';
@@ -94,8 +95,9 @@ export const openArchive = async (
   runtime: Pick<Runtime, 'clock'>,
   access: TargetAccess,
   signal = never(),
+  throttledMs = 0,
 ): Promise<Archive> => {
-  const store = openStore(runtime.clock, access);
+  const store = openStore(runtime.clock, access, targetIdleMs, throttledMs);
   await checkMarker(store, access.key, signal);
   return archiveIn(runtime, sealedStore(store, access.key));
 };

@@ -45,7 +45,8 @@ export const prune = async (parts: PruneParts, { signal, mayDelete }: PruneOptio
     const removed = { count: 0, refused: 0 };
     const remove = async (object: Listed): Promise<boolean> => {
       const isGone =
-        (removed.count > 0 || removed.refused < refusalsMax) && (await store.delete(object, signal));
+        (removed.count > 0 || removed.refused < refusalsMax) &&
+        (await store.delete(object, signal)).state !== 'refused';
       removed[isGone ? 'count' : 'refused']++;
       if (isGone) freedBytes += object.bytes;
       return isGone;

@@ -65,10 +65,12 @@ export const openBackupSource = ({
       opened = { archive: open(), atMs: nowMs };
     return opened.archive;
   };
-  /** Whatever keeps the target from answering may pass, so guests wait. */
+  /** Whatever keeps the target from answering may pass, so guests wait. Only health says what it answered. */
   const away = (cause: unknown): never => {
     seen.problem = asShoalError(cause).message;
-    throw new ShoalError('UNREACHABLE', `Cannot fetch data from the backup: ${seen.problem}`, { cause });
+    throw new ShoalError('UNREACHABLE', 'Cannot fetch data from the backup: its target cannot be read now', {
+      cause,
+    });
   };
 
   const chunkOf = (row: PendingChunk): OutsideChunk => ({

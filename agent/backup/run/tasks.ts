@@ -5,6 +5,7 @@ import { mapLimit } from '../../base/map-limit.ts';
 import type { StoredChunk } from '../archive/port.ts';
 import { requireUnexposed } from '../exposed-targets.ts';
 import { isBucketChosen, type Target } from '../port.ts';
+import { throttledMsMax } from '../target/limits.ts';
 import { captureServer } from './captures.ts';
 import type { Sending } from './chunk-sender.ts';
 import { cleanUp } from './clean-up.ts';
@@ -25,7 +26,7 @@ type Task = (parts: TaskParts, attempt: Attempt, target: Target) => Promise<Part
 
 const plan: Task = async (parts, attempt, target) => {
   const { state, signal } = attempt;
-  const archive = await atTarget(parts.archives.open(target, signal));
+  const archive = await atTarget(parts.archives.open(target, signal, throttledMsMax));
   const findBase = async (id: string): Promise<boolean> =>
     archive.backup(parts.clusterId, id, signal).then(
       () => true,

@@ -14,7 +14,7 @@ import { mapLimit } from '../../base/map-limit.ts';
 import { orAbort } from '../../base/or-abort.ts';
 import { gate } from '../../chunk/pacing/gate.ts';
 import { directoryCallsMax } from './limits.ts';
-import { type Listed, markerName, type TargetStore } from './port.ts';
+import { type Deletion, type Listed, markerName, type TargetStore } from './port.ts';
 
 const errnoOf = (thrown: unknown): string | undefined =>
   thrown instanceof ShoalError ? errnoOf(thrown.cause) : (thrown as NodeJS.ErrnoException | undefined)?.code;
@@ -126,12 +126,15 @@ export const openDirectoryTarget = (root: string, idleMs: number): TargetStore =
       (await entriesOf(folder, signal)).filter((entry) => entry.isDirectory()).map(({ name }) => name),
     delete: ({ name }, signal) =>
       call('delete from', signal, () =>
-        unless(
-          'ENOENT',
-          unlink(join(root, name)).then(() => syncPath(dirname(join(root, name)))),
-        ).then(
-          () => true,
-          (thrown) => (isDenied(thrown) ? false : Promise.reject(thrown)),
+        ifThere(unlink(join(root, name)).then(() => syncPath(dirname(join(root, name))))).then<
+          Deletion,
+          Deletion
+        >(
+          () => ({ state: 'deleted' }),
+          (thrown) =>
+            isDenied(thrown)
+              ? { state: 'refused', reason: `The file system answered ${errnoOf(thrown)}` }
+              : Promise.reject(thrown),
         ),
       ),
   };

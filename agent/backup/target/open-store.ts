@@ -11,9 +11,10 @@ export const openStore = (
   clock: Pick<Clock, 'wallMs'>,
   address: TargetAddress,
   idleMs = targetIdleMs,
+  throttledMs = 0,
 ): TargetStore => {
   const location = parseTargetUrl(address.url);
-  if (location.kind === 's3') return openS3Target(clock, address, { ...location, idleMs });
+  if (location.kind === 's3') return openS3Target(clock, address, { ...location, idleMs, throttledMs });
   if (address.endpoint ?? address.region ?? address.credentials ?? address.caCertificate)
     throw new ShoalError(
       'BAD_REQUEST',

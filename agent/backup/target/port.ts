@@ -11,12 +11,17 @@ export interface Listed {
   readonly versions?: readonly string[];
 }
 
+/** hidden: a bucket with versions has only added a delete marker, and keeps the bytes. */
+export type Deletion =
+  | { readonly state: 'deleted' | 'hidden' }
+  | { readonly state: 'refused'; readonly reason: string };
+
 export interface TargetStore {
   /** The URL, for messages. */
   readonly label: string;
   /** Whole and durable when it resolves. Throws DISK_FULL. */
   put(name: string, bytes: Uint8Array, signal: AbortSignal): Promise<void>;
-  /** Reads into `into`, and cuts off what does not fit. Undefined if there is no such object. */
+  /** Reads into `into`, and cuts off what does not fit. Undefined only if the target itself says that there is no such object. */
   get(name: string, into: Uint8Array, signal: AbortSignal): Promise<Uint8Array | undefined>;
   /** As `get`, but the oldest version of an object that was overwritten or hidden by a delete marker. */
   getOriginal(name: string, into: Uint8Array, signal: AbortSignal): Promise<Uint8Array | undefined>;
@@ -24,8 +29,8 @@ export interface TargetStore {
   list(folder: string, signal: AbortSignal): AsyncIterable<Listed>;
   /** The names of the folders in a folder. */
   folders(folder: string, signal: AbortSignal): Promise<string[]>;
-  /** Deletes every version. False if the target refuses. Idempotent. */
-  delete(object: Listed, signal: AbortSignal): Promise<boolean>;
+  /** Deletes every version. Idempotent. */
+  delete(object: Listed, signal: AbortSignal): Promise<Deletion>;
   /** The region that a bucket turned out to be in. */
   region?(): string;
 }

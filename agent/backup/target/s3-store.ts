@@ -1,9 +1,9 @@
 /** A target in a bucket. It lists versions where it may, so that deletes free space and delete markers hide nothing. */
 import type { TargetAddress } from '../../../proto/backup-target.ts';
-import { hasCode, ShoalError } from '../../../proto/error.ts';
+import { asShoalError, hasCode, ShoalError } from '../../../proto/error.ts';
 import { copyBytes } from '../../base/bytes.ts';
 import { deadline } from '../../base/deadline.ts';
-import { openS3Client, type S3Call, type S3Refusal } from '../../image/store/s3-client.ts';
+import { openS3Client, type S3Refusal } from '../../image/store/s3-client.ts';
 import { type Answer, keptConnection } from '../../image/store/send.ts';
 import { childOf, childrenOf, textOf, type XmlNode } from '../../object/s3/xml-reader.ts';
 import type { Clock } from '../../runtime/ports.ts';
@@ -14,8 +14,18 @@ type Query = Readonly<Record<string, string>>;
 
 const refusalOf = (thrown: unknown): S3Refusal => (thrown instanceof ShoalError ? thrown.details : {});
 
-const isFull = ({ status, s3Code = '' }: S3Refusal): boolean =>
-  status === 507 || status === 413 || /Quota|StorageFull|Insufficient/i.test(s3Code);
+/** Garage and Backblaze answer AccessDenied, and only the message tells. A quota of requests or downloads is not one of space. */
+const isFull = ({ status, s3Code = '', serverMessage = '' }: S3Refusal): boolean =>
+  status === 507 ||
+  status === 413 ||
+  /Quota|StorageFull|Insufficient/i.test(s3Code) ||
+  (status !== 429 &&
+    /(^|\s)(quota|cap exceeded|storage (cap|limit)|no space left)\b/i.test(serverMessage) &&
+    !/\b(download|bandwidth|transaction|rate|requests)\b/i.test(serverMessage));
+
+/** Any other 404 may come from a gateway without a route, and says nothing about the object. */
+const isMissing = (thrown: unknown): boolean =>
+  ['NoSuchKey', 'NoSuchVersion'].includes(refusalOf(thrown).s3Code ?? '');
 
 /** Servers refuse the deletion of a locked version with 400, 403 or 409, and a call that they lack with 405 or 501. */
 const isRefused = (thrown: unknown): boolean =>
@@ -56,12 +66,30 @@ const fill = async (answer: Answer, into: Uint8Array): Promise<Uint8Array> => {
 export const openS3Target = (
   clock: Pick<Clock, 'wallMs'>,
   { url: label, endpoint, region, credentials, caCertificate }: TargetAddress,
-  { bucket, prefix, idleMs }: { readonly bucket: string; readonly prefix: string; readonly idleMs: number },
+  {
+    bucket,
+    prefix,
+    idleMs,
+    throttledMs = 0,
+  }: {
+    readonly bucket: string;
+    readonly prefix: string;
+    readonly idleMs: number;
+    readonly throttledMs?: number;
+  },
 ): TargetStore => {
   if (!credentials) throw new ShoalError('BAD_REQUEST', 'An S3 target needs credentials');
   if (endpoint !== undefined) checkEndpoint(endpoint);
   const connection = keptConnection(!/^http:/i.test(endpoint ?? ''), idleMs, caCertificate);
-  const s3 = openS3Client(clock, { endpoint, bucket, region, ...credentials, connection });
+  const s3 = openS3Client(clock, {
+    endpoint,
+    bucket,
+    region,
+    ...credentials,
+    connection,
+    throttledMs,
+    quotesServer: true,
+  });
 
   const translate = (action: string, cause: unknown): unknown => {
     if (!hasCode(cause, 'UNREACHABLE', 'NOT_FOUND')) return cause;
@@ -72,7 +100,8 @@ export const openS3Target = (
       return new ShoalError('DISK_FULL', `The target ${label} is full. ${cause.message}`, options);
     const hint = /certificate/i.test(cause.message) ? 'A private CA goes in --ca-file' : advice[s3Code];
     const message = `Cannot ${action} the target ${label}. ${cause.message}${hint ? `. ${hint}` : ''}`;
-    return new ShoalError(status === 401 || status === 403 ? 'FORBIDDEN' : cause.code, message, options);
+    if (status === 401 || status === 403) return new ShoalError('FORBIDDEN', message, options);
+    return new ShoalError(s3Code === 'NoSuchBucket' ? 'NOT_FOUND' : 'UNREACHABLE', message, options);
   };
 
   const limited = async <Result>(
@@ -83,15 +112,22 @@ export const openS3Target = (
     using limit = deadline(`${action} the target ${label}, which is too slow`, transferMsMax, outer);
     return await work(limit.signal).catch((thrown) => Promise.reject(translate(action, thrown)));
   };
-  const run = (action: string, name: string, call: S3Call): Promise<void> =>
-    limited(action, call.signal, (signal) => s3.run(prefix + name, { ...call, signal }));
+
+  /** Whether that has only added a delete marker. */
+  const deleteVersion = (name: string, query: Query, outer: AbortSignal): Promise<boolean> =>
+    limited('delete from', outer, (signal) =>
+      s3.call(prefix + name, { method: 'DELETE', query, signal }, async (answer) => {
+        await answer.text();
+        return !query.versionId && answer.header('x-amz-delete-marker') === 'true';
+      }),
+    );
 
   const get = (name: string, into: Uint8Array, outer: AbortSignal, query: Query = {}) =>
     limited('read from', outer, (signal) =>
       s3
         .call(prefix + name, { method: 'GET', query, signal }, (answer) => fill(answer, into))
         .catch((thrown) => {
-          if (hasCode(thrown, 'NOT_FOUND') && refusalOf(thrown).s3Code !== 'NoSuchBucket') return undefined;
+          if (isMissing(thrown)) return undefined;
           throw thrown;
         }),
     );
@@ -108,8 +144,15 @@ export const openS3Target = (
     const kind = { ...query, ...(hasVersions ? { versions: '' } : { 'list-type': '2' }) };
     if (!page || !hasVersions) page = await listPage(kind, signal);
     for (let last = '{}'; ; ) {
+      const isTruncated = textOf(page, 'IsTruncated');
+      // A gateway's own page may be XML too, and would pass for an empty folder.
+      if (isTruncated !== 'true' && isTruncated !== 'false')
+        throw new ShoalError(
+          'UNREACHABLE',
+          `Cannot list the target ${label}: its answer is not an S3 listing`,
+        );
       yield page;
-      if (textOf(page, 'IsTruncated') !== 'true') return;
+      if (isTruncated === 'false') return;
       const markers = {
         'key-marker': childOf(page, 'NextKeyMarker')?.text,
         'version-id-marker': textOf(page, 'NextVersionIdMarker'),
@@ -132,7 +175,9 @@ export const openS3Target = (
         if (key?.startsWith(prefix + start)) open.set(key, [...(open.get(key) ?? []), entry]);
       }
       for (const [key, entries] of open) {
-        if (key === childOf(page, 'NextKeyMarker')?.text && textOf(page, 'IsTruncated') === 'true') continue;
+        // MinIO appends a tag of its own to the key.
+        if (childOf(page, 'NextKeyMarker')?.text.startsWith(key) && textOf(page, 'IsTruncated') === 'true')
+          continue;
         open.delete(key);
         yield [key.slice(prefix.length), entries];
       }
@@ -146,7 +191,8 @@ export const openS3Target = (
     label,
     region: s3.region,
     get,
-    put: (name, body, signal) => run('write to', name, { method: 'PUT', body, signal }),
+    put: (name, body, outer) =>
+      limited('write to', outer, (signal) => s3.run(prefix + name, { method: 'PUT', body, signal })),
     async getOriginal(name, into, signal) {
       for await (const [key, entries] of entriesByKey(name, signal)) {
         const oldest = entries.findLast((entry) => !isMarker(entry));
@@ -179,12 +225,13 @@ export const openS3Target = (
     async delete({ name, versions }, signal) {
       for (const query of versions?.map((versionId) => ({ versionId })) ?? [{}])
         try {
-          await run('delete from', name, { method: 'DELETE', query, signal });
+          if (await deleteVersion(name, query, signal)) return { state: 'hidden' };
         } catch (thrown) {
-          if (isRefused(thrown)) return false;
-          if (!hasCode(thrown, 'NOT_FOUND')) throw thrown;
+          if (isRefused(thrown))
+            return { state: 'refused', reason: asShoalError(asShoalError(thrown).cause).message };
+          if (!isMissing(thrown)) throw thrown;
         }
-      return true;
+      return { state: 'deleted' };
     },
   };
 };

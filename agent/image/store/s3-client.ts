@@ -6,8 +6,9 @@ import { scopeOf, signingKey, stringToSign } from '../../object/s3/sign/signatur
 import { parseXml, textOf, type XmlNode } from '../../object/s3/xml-reader.ts';
 import type { Clock } from '../../runtime/ports.ts';
 import { bodyDigests } from './body-digests.ts';
+import { cleanMessage } from './refusal.ts';
 import { mayPass, retrying } from './retry.ts';
-import { type Answer, type Connection, type Request, send, serverFailure } from './send.ts';
+import { type Answer, type Connection, type Request, send, serverFailure, statusDetails } from './send.ts';
 
 export const defaultRegion = 'us-east-1';
 
@@ -21,6 +22,10 @@ export interface S3Bucket {
   readonly secretAccessKey: string;
   readonly sessionToken?: string | undefined;
   readonly connection?: Connection;
+  /** How long a request waits while the server answers 429 or 503. Default: a few seconds. */
+  readonly throttledMs?: number;
+  /** Errors repeat the server's own message. It may name accounts and paths, so tenants must not see them. */
+  readonly quotesServer?: boolean;
 }
 
 export interface S3Call extends Request {
@@ -32,6 +37,7 @@ export interface S3Call extends Request {
 export interface S3Refusal {
   readonly status?: number;
   readonly s3Code?: string;
+  readonly serverMessage?: string;
   readonly region?: string;
 }
 
@@ -62,13 +68,23 @@ const xmlOrNothing = (text: string): XmlNode | undefined => {
 
 const word = (text: string | undefined): string | undefined => text?.match(/^[\w.-]{1,64}$/)?.[0];
 
-const refusalOf = (url: URL, answer: Answer, body: XmlNode | undefined): ShoalError => {
+const refusalOf = (settings: S3Bucket, url: URL, answer: Answer, text: string): ShoalError => {
   const { status } = answer;
+  const body = xmlOrNothing(text);
   const s3Code = word(body && textOf(body, 'Code'));
   const region = word(answer.header('x-amz-bucket-region') ?? (body && textOf(body, 'Region')));
-  const message = `The server ${url.origin} answered with status ${status}${s3Code ? ` (${s3Code})` : ''}`;
+  // A gateway answers in plain text or HTML.
+  const said = body?.name === 'Error' ? (textOf(body, 'Message') ?? '') : text;
+  const serverMessage =
+    settings.quotesServer && cleanMessage(said, [settings.secretAccessKey, settings.sessionToken]);
+  const message = `The server ${url.origin} answered with status ${status}${s3Code ? ` (${s3Code})` : ''}${serverMessage ? `: "${serverMessage}"` : ''}`;
   return new ShoalError(status === 404 ? 'NOT_FOUND' : 'UNREACHABLE', message, {
-    details: { status, ...(s3Code && { s3Code }), ...(region && { region }) },
+    details: {
+      ...statusDetails(answer),
+      ...(s3Code && { s3Code }),
+      ...(region && { region }),
+      ...(serverMessage && { serverMessage }),
+    },
   });
 };
 
@@ -120,7 +136,7 @@ export const openS3Client = (clock: Pick<Clock, 'wallMs'>, settings: S3Bucket): 
       const answer = await send(url, { ...request, headers }, connection);
       try {
         if (answer.status >= 200 && answer.status < 300) return await read(answer);
-        throw refusalOf(url, answer, xmlOrNothing(await answer.text().catch(() => '')));
+        throw refusalOf(settings, url, answer, await answer.text().catch(() => ''));
       } catch (thrown) {
         answer.discard();
         throw thrown;
@@ -130,7 +146,7 @@ export const openS3Client = (clock: Pick<Clock, 'wallMs'>, settings: S3Bucket): 
       region = settings.region ?? (failure.details as S3Refusal).region ?? region;
       return region !== signedFor || mayPassInS3(failure);
     };
-    return retrying(request.signal, attempt, shouldRepeat, () => clock.wallMs());
+    return retrying(request.signal, attempt, shouldRepeat, () => clock.wallMs(), settings.throttledMs);
   };
 
   return {
@@ -140,9 +156,10 @@ export const openS3Client = (clock: Pick<Clock, 'wallMs'>, settings: S3Bucket): 
     run: (key, request) => call(key, request, async (answer) => void (await answer.text())),
     xml: (key, request) =>
       call(key, request, async (answer) => {
-        const node = xmlOrNothing(await answer.text());
+        const text = await answer.text();
+        const node = xmlOrNothing(text);
         if (!node) throw serverFailure(urlOf(''), "does not answer in S3's XML");
-        if (node.name === 'Error') throw refusalOf(urlOf(''), answer, node);
+        if (node.name === 'Error') throw refusalOf(settings, urlOf(''), answer, text);
         return node;
       }),
   };

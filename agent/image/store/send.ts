@@ -8,6 +8,7 @@ import { ShoalError } from '../../../proto/error.ts';
 import { proxyFor } from '../../../proto/proxy.ts';
 import { answerBytesMax, connectAttemptMs, outsideIdleMs } from '../limits.ts';
 import type { ByteRange } from './port.ts';
+import { parseRetryAfterMs } from './refusal.ts';
 
 export interface Request {
   readonly method: string;
@@ -51,6 +52,12 @@ const failureOf = (url: URL, signal: AbortSignal, cause: unknown, proxy?: string
   return serverFailure(url, `failed${way}: ${message || code}`, cause, statusCode);
 };
 
+/** What `retrying` reads in the details of an error. */
+export const statusDetails = ({ status, header }: Answer): { status: number; pauseMs?: number } => {
+  const pauseMs = parseRetryAfterMs(header('retry-after'), header('date'));
+  return { status, ...(pauseMs && { pauseMs }) };
+};
+
 const answerOf = (url: URL, message: IncomingMessage, signal: AbortSignal): Answer => {
   const status = message.statusCode ?? 0;
   async function* read(): AsyncGenerator<Uint8Array> {
@@ -80,7 +87,9 @@ const answerOf = (url: URL, message: IncomingMessage, signal: AbortSignal): Answ
       answer.discard();
       if (status === 404)
         throw new ShoalError('NOT_FOUND', `The server ${url.origin} answered with status 404`);
-      throw serverFailure(url, `answered with status ${status}`, undefined, status);
+      throw new ShoalError('UNREACHABLE', `The server ${url.origin} answered with status ${status}`, {
+        details: statusDetails(answer),
+      });
     },
   };
   return answer;

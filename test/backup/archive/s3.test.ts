@@ -5,9 +5,12 @@ import { createServer, request } from 'node:http';
 import test from 'ava';
 import { dataName } from '../../../agent/backup/archive/names.ts';
 import { openStore } from '../../../agent/backup/target/open-store.ts';
+import { cleanMessage, parseRetryAfterMs } from '../../../agent/image/store/refusal.ts';
+import { openS3Client } from '../../../agent/image/store/s3-client.ts';
 import { dayMs } from '../../../proto/units.ts';
 import { serveS3 } from '../../object/s3/serve.ts';
 import { access, principal, secret } from '../../object/s3/sign.ts';
+import { prng } from '../../sim/prng.ts';
 import { isSame, large, openCluster, readBack, signal } from './rig.ts';
 
 const clock = { wallMs: Date.now };
@@ -150,4 +153,95 @@ test('in a bucket with versions, prune deletes the versions themselves', async (
   await backUp([]);
   t.like(await prune(), { removedBackups: 1, warnings: [] });
   t.notRegex((await call('GET', '?versions')).text, new RegExp(`<DeleteMarker>|${stored[0].place.object}`));
+});
+
+test("an error has the server's message, and a quota of space in it means a full target", async (t) => {
+  const { address, proxy } = await startBucket(t);
+  for (const [said, code] of [
+    ['Forbidden: Bucket size quota is reached', 'DISK_FULL'],
+    ['Cannot upload files, storage cap exceeded', 'DISK_FULL'],
+    ['Transaction cap exceeded', 'FORBIDDEN'],
+    ['No policy allows arn:aws:s3:::quota', 'FORBIDDEN'],
+  ]) {
+    proxy.faults.push(refuse(403, 'AccessDenied', `<Message>${said}</Message>`));
+    await t.throwsAsync(openStore(clock, address).put('x', Buffer.from('x'), signal), {
+      code,
+      message: new RegExp(said),
+    });
+  }
+  // Tenants see the errors of image stores.
+  proxy.faults.push(refuse(403, 'AccessDenied', '<Message>account 42</Message>'));
+  const images = openS3Client(clock, { ...address, ...address.credentials, bucket: 'vault' });
+  const { message, details } = await t.throwsAsync(images.run('x', { method: 'GET', signal }));
+  t.notRegex(message + JSON.stringify(details), /account/);
+});
+
+test("a gateway's own answer is no missing object, no deletion and no empty folder", async (t) => {
+  const { address, proxy } = await startBucket(t);
+  const store = openStore(clock, address);
+  const page = (status) => () => (_, answer) => answer.writeHead(status).end('<html><p>no route</p></html>');
+  proxy.rule = page(404);
+  await t.throwsAsync(store.get('x', Buffer.alloc(1), signal), {
+    code: 'UNREACHABLE',
+    message: /"no route"/,
+  });
+  await t.throwsAsync(store.delete({ name: 'x' }, signal), { code: 'UNREACHABLE' });
+  proxy.rule = page(200);
+  await t.throwsAsync(store.folders('', signal), { message: /not an S3 listing/ });
+});
+
+test("a key's versions stay together across pages, also with MinIO's tag on the marker", async (t) => {
+  const { address, proxy } = await startBucket(t);
+  const page = (id, more) => (_, answer) =>
+    answer.end(
+      `<ListVersionsResult><Version><Key>k</Key><VersionId>${id}</VersionId></Version>${more}</ListVersionsResult>`,
+    );
+  proxy.faults.push(
+    page('new', '<IsTruncated>true</IsTruncated><NextKeyMarker>k[minio_cache:v2,return:]</NextKeyMarker>'),
+    page('old', '<IsTruncated>false</IsTruncated>'),
+  );
+  const listed = await Array.fromAsync(openStore(clock, { ...address, url: 's3://vault' }).list('', signal));
+  t.deepEqual(
+    listed.map(({ versions }) => versions),
+    [['new', 'old']],
+  );
+});
+
+test('a verification waits as long as Retry-After says, and throttling uses up no attempt', async (t) => {
+  const { address, proxy } = await startBucket(t);
+  const { backUp, verify, time } = await openCluster(address);
+  await backUp([]);
+  const startMs = performance.now();
+  proxy.faults.push((_, answer) => {
+    // Any other failure is final after so long.
+    time.aheadMs += 60_000;
+    answer.writeHead(503, { 'retry-after': '1' }).end();
+  });
+  t.like(await verify(), { state: 'intact' });
+  t.true(performance.now() - startMs > 990);
+  proxy.faults.push((_, answer) => answer.writeHead(429, { 'retry-after': '9999' }).end());
+  await t.throwsAsync(verify(), { message: /status 429/ });
+});
+
+test('whatever a server says becomes one short clean line, and a positive wait or none', (t) => {
+  const random = prng(1);
+  const words = [
+    '\u001b[2J',
+    '\r\n',
+    '\u202e',
+    '<b>',
+    '<',
+    '😀',
+    '\ud800',
+    'hunter2',
+    '7',
+    '-',
+    'x'.repeat(60),
+  ];
+  for (let round = 0; round < 300; round++) {
+    const text = Array.from({ length: random.int(40) }, () => random.pick(words)).join('');
+    t.regex(cleanMessage(text, ['hunter2', undefined]), /^(?!.*(hunter2|<b>))\P{C}{0,200}$/u);
+    t.true((parseRetryAfterMs(text, text) ?? 1) > 0);
+  }
+  t.is(parseRetryAfterMs('Tue, 29 Dec 2026 06:00:09 GMT', 'Tue, 29 Dec 2026 06:00:00 GMT'), 9_000);
 });

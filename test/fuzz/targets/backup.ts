@@ -3,6 +3,7 @@ import { zstdCompressSync } from 'node:zlib';
 import { decodeBlob } from '../../../agent/backup/archive/blob-tree.ts';
 import { manifestCodec } from '../../../agent/backup/archive/manifests.ts';
 import { parseMarker } from '../../../agent/backup/archive/marker.ts';
+import { parseRetryAfterMs } from '../../../agent/image/store/refusal.ts';
 import { parseTargetUrl } from '../../../proto/backup-target.ts';
 import { bytesTarget, jsonTarget, packed, packedTarget, type Target, textTarget } from '../target.ts';
 
@@ -14,6 +15,10 @@ export const backupTargets = (): readonly Target[] => [
   textTarget({ name: 'backup target URL', refusals: ['BAD_REQUEST'], run: parseTargetUrl }, [
     's3://vault/site/a',
     'file:///mnt/a%20b',
+  ]),
+  textTarget({ name: 'Retry-After', refusals: [], run: (text) => parseRetryAfterMs(text, text) }, [
+    '6',
+    'Tue, 29 Dec 2026 06:00:09 GMT',
   ]),
   jsonTarget({ name: 'backup marker', refusals: [], run: (text) => parseMarker(Buffer.from(text)) }, [
     { format: 1, keyCheck: 'ab', checksum: 'cd' },
