@@ -168,8 +168,32 @@ export const findingTable = {
     'A key rotation has stopped the backups to a target whose recovery key a removed host knows',
     'Replace the target with one that has a new prefix, credentials and key file. If the host is no risk, run "shoal backup target set NAME --resume".',
   ),
+  BACKUP_NO_TARGET: info(
+    'The cloud has no backup target. This is advice, and health stays green',
+    'Add one with "shoal backup target add".',
+  ),
+  BACKUP_PENDING: info(
+    'The first scheduled backup has not been made yet',
+    'Wait for it, or start it with "shoal backup run".',
+  ),
+  BACKUP_MISSING: warning(
+    'No target has a schedule, and there is no backup of the last 35 days',
+    'Run "shoal backup run", or set a schedule with "shoal backup target set NAME --every 1d".',
+  ),
+  BACKUP_PAUSED: warning(
+    'A backup target is paused, and no other has a schedule',
+    'Resume it with "shoal backup target set NAME --resume", or add another.',
+  ),
+  BACKUP_UNREADABLE: warning(
+    'A target does not answer, or has lost its newest backup',
+    'Check the target, its mount and its credentials. Then run "shoal backup run".',
+  ),
+  BACKUP_UNVERIFIED: warning(
+    'A verification of backups could not be finished',
+    'Remove the cause. A scheduled one then goes on by itself. Otherwise repeat "shoal backup verify".',
+  ),
   BACKUP_DAMAGED: warning(
-    'An object of a backup is missing or altered',
+    'An object of a backup is missing, altered or in an archive class',
     'Find out what changed the target. Then "shoal backup run" sends the data again, and "shoal backup verify" checks it.',
   ),
 
@@ -253,6 +277,9 @@ export const finding = (code: FindingCode, text: string, subject: Subject = { ty
   const { severity, nextStep } = findingTable[code];
   return { code, severity, subject, text, nextStep };
 };
+
+/** Health lists advice apart from its findings, and stays green. */
+export const isAdvice = ({ code }: Finding): boolean => code === 'BACKUP_NO_TARGET';
 
 export const hostSubject = (id: string, name: string): Subject => ({ type: 'host', id, name });
 

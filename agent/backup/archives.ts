@@ -1,23 +1,27 @@
 /** Connects the archive at each target to the cluster's tables. */
+import { hasCode } from '../../proto/error.ts';
 import { secondMs } from '../../proto/units.ts';
 import { boundedMap } from '../base/bounded-map.ts';
+import { mapLimit } from '../base/map-limit.ts';
 import { type Gate, gate } from '../chunk/pacing/gate.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import type { Tables } from '../table/port.ts';
 import { openBandwidth, type Pace } from './archive/bandwidth.ts';
+import { damageOf, reportingStore } from './archive/damage.ts';
 import { findLost, type OwnFolder } from './archive/find-lost.ts';
-import { uploadsMax } from './archive/limits.ts';
+import { readsMax, uploadsMax } from './archive/limits.ts';
 import { checkMarker, repairMarker } from './archive/marker.ts';
+import { dataFolder, lastSegment } from './archive/names.ts';
 import { archiveIn } from './archive/open-archive.ts';
 import { prune } from './archive/prune.ts';
 import { type SealedStore, sealedStore } from './archive/sealed-store.ts';
 import { openSentIndexes, type SentIndex } from './archive/sent-index.ts';
 import { openWriter } from './archive/writer.ts';
-import { type Checks, withCommit, withDamage } from './checks.ts';
+import { type Checks, withCommit, withDamage, withLostObject, withRepair } from './checks.ts';
 import type { Archives, Target, Targets } from './port.ts';
 import { targetIdleMs, throttledMsMax } from './target/limits.ts';
 import { openStore } from './target/open-store.ts';
-import type { TargetStore } from './target/port.ts';
+import type { Listed, TargetStore } from './target/port.ts';
 
 const linksMax = 32;
 /** A run has a writer for each server. They share one look at the marker, and at a changed bandwidth limit. */
@@ -35,6 +39,12 @@ interface Link {
 
 export interface OwnArchives extends Archives {
   indexOf(targetId: string): SentIndex;
+  /** As `open`, but it does not repair the marker. */
+  inspect: Archives['open'];
+  /** Reads every object in one of the 256 folders of data that a run could use again. Resolves with their bytes. */
+  readFolder(target: Target, folder: number, signal: AbortSignal): Promise<number>;
+  /** Records which backups lack an object. Unlike `checkObjects`, it is safe beside a run. */
+  findDamagedBackups(target: Target, signal: AbortSignal): Promise<void>;
   /** Waits until the target's bandwidth limit allows so many bytes. */
   pace(target: Target, bytes: number, signal: AbortSignal): Promise<void>;
   /** Deletes the rows of a target that was removed. */
@@ -89,18 +99,54 @@ export const openArchives = (parts: {
     return sealedStore(store, target.key);
   };
 
+  const foundDamage = async (target: Target, backupId: string, error: string): Promise<void> => {
+    const nowMs = clock.wallMs();
+    await checks.change(target.id, (check) =>
+      check.damagedIds?.includes(backupId) ? check : withDamage(check, backupId, error, nowMs),
+    );
+  };
+
+  const reporting = (target: Target, store: SealedStore, reading: { backupId?: string } = {}): SealedStore =>
+    reportingStore(store, clusterId, {
+      lostManifest: (backupId, error) => foundDamage(target, backupId, error),
+      async lostObject(object, error) {
+        const [index, nowMs] = [indexOf(target.id), clock.wallMs()];
+        // Without a row it was pruned, or is reported already.
+        if (!(await index.isUsable(object))) return;
+        await checks.change(target.id, (check) =>
+          withLostObject(check, object, reading.backupId, error, nowMs),
+        );
+        await index.forget(object);
+      },
+    });
+
   const folderOf = async (target: Target, signal: AbortSignal): Promise<OwnFolder> => ({
     runtime,
     clusterId,
     store: await storeOf(target, signal, { throttledMs: throttledMsMax }),
     index: indexOf(target.id),
-    async foundDamage(backupId, error) {
-      const nowMs = clock.wallMs();
-      await checks.change(target.id, (check) =>
-        check.damagedIds?.includes(backupId) ? check : withDamage(check, backupId, error, nowMs),
-      );
-    },
+    foundDamage: (backupId, error) => foundDamage(target, backupId, error),
   });
+
+  const inspect: Archives['open'] = async (
+    target,
+    signal = new AbortController().signal,
+    throttledMs = 0,
+  ) => {
+    // A reader reaches a backup's data through its parts.
+    const reading: { backupId?: string } = {};
+    const archive = archiveIn(
+      runtime,
+      reporting(target, await storeOf(target, signal, { throttledMs }), reading),
+    );
+    return {
+      ...archive,
+      parts(manifest, ...rest) {
+        reading.backupId = manifest.id;
+        return archive.parts(manifest, ...rest);
+      },
+    };
+  };
 
   const pace: OwnArchives['pace'] = async (target, bytes, signal) => {
     const link = linkOf(target);
@@ -114,14 +160,43 @@ export const openArchives = (parts: {
   return {
     indexOf,
     pace,
-    open: async (target, signal = new AbortController().signal, throttledMs = 0) =>
-      archiveIn(runtime, await storeOf(target, signal, { throttledMs })),
-    writer: async (target, signal) =>
+    inspect,
+    open: (target, signal = new AbortController().signal, throttledMs = 0) =>
+      inspect(target, signal, throttledMs).catch(async (thrown) => {
+        if (!hasCode(thrown, 'DAMAGED')) throw thrown;
+        await repairMarker(plainStoreOf(target, 0), target.key, signal).catch(() => Promise.reject(thrown));
+        return inspect(target, signal, throttledMs);
+      }),
+    async readFolder(target, folder, signal) {
+      const store = reporting(
+        target,
+        await storeOf(target, signal, { trustedMs: freshMs, throttledMs: throttledMsMax }),
+      );
+      const archive = archiveIn(runtime, store);
+      let readBytes = 0;
+      const read = async ({ name, bytes }: Listed): Promise<void> => {
+        const object = lastSegment(name);
+        if (!(await indexOf(target.id).isUsable(object))) return;
+        await pace(target, bytes, signal);
+        await damageOf(archive.getChunk(clusterId, { place: { object, offset: 0, bytes: 0 } }, signal));
+        readBytes += bytes;
+      };
+      await mapLimit(store.list(dataFolder(clusterId, folder), signal), readsMax, read, signal);
+      return readBytes;
+    },
+    async findDamagedBackups(target, signal) {
+      const { lostObjects: suspects = [] } = await checks.get(target.id);
+      await findLost(await folderOf(target, signal), { suspects, isAlone: false }, signal);
+    },
+    isDamaged: async (target, backupId) =>
+      (await checks.get(target.id)).damagedIds?.includes(backupId) ?? false,
+    writer: async (target, signal, options) =>
       openWriter(
         {
           store: await storeOf(target, signal, { trustedMs: freshMs }),
           index: indexOf(target.id),
           clusterId,
+          hasSpares: options?.hasSpares ?? false,
           uploads: linkOf(target).uploads,
           pace: (bytes, inner) => pace(target, bytes, inner),
           committed: async (manifest) =>
@@ -132,12 +207,23 @@ export const openArchives = (parts: {
     damageFoundAtMs: async (target) => (await checks.get(target.id)).damageFoundAtMs ?? 0,
     async checkObjects(target, signal) {
       await repairMarker(plainStoreOf(target, throttledMsMax), target.key, signal);
-      await findLost(await folderOf(target, signal), signal);
+      const { lostObjects: suspects = [] } = await checks.get(target.id);
+      await findLost(await folderOf(target, signal), { suspects, isAlone: true }, signal);
+      await checks.change(target.id, (check) => withRepair(check, suspects));
     },
     async prune(target, options) {
       const { damagedIds = [], newestId } = await checks.get(target.id);
       const folder = await folderOf(target, options.signal);
-      return prune({ ...folder, retention: target.retention, damagedIds, newestId }, options);
+      return prune(
+        {
+          ...folder,
+          store: reporting(target, folder.store),
+          retention: target.retention,
+          damagedIds,
+          newestId,
+        },
+        options,
+      );
     },
     async forget(targetId, signal) {
       await indexOf(targetId).forgetAll(signal);

@@ -1,8 +1,9 @@
 /**
- * Opens the targets with their API and their upkeep. The reachable host with the lowest id reports damaged backups to health,
- * and deletes the rows of removed targets.
+ * Opens the targets with their API and their upkeep. The reachable host with the lowest id checks the backups, reports to
+ * health, and deletes the rows of removed targets.
  */
-import { type CheckResult, clusterFinding } from '../../proto/finding.ts';
+
+import type { CheckResult } from '../../proto/finding.ts';
 import type { HostId } from '../../proto/ids.ts';
 import { secondMs } from '../../proto/units.ts';
 import type { Api } from '../http/frame.ts';
@@ -14,15 +15,18 @@ import type { Runtime } from '../runtime/ports.ts';
 import { type Reconciler, startReconciler } from '../runtime/reconciler.ts';
 import type { Tables } from '../table/port.ts';
 import { openArchives } from './archives.ts';
+import { checkFindings } from './check-findings.ts';
 import { openChecks } from './checks.ts';
 import { pauseExposed } from './exposed-targets.ts';
-import type { Archives, Targets } from './port.ts';
+import type { Archives, Target, Targets } from './port.ts';
 import { openProbe } from './probe-target.ts';
+import { probeNewest, verifyNextPart } from './scheduled-checks.ts';
 import { serveTargets } from './serve-targets.ts';
 import { openTargets } from './targets.ts';
 import { openVerifier } from './verify.ts';
 
 const lookMethod = 'backup.look-at-checks';
+const checkMs = 30 * secondMs;
 const lookMs = 15 * secondMs;
 
 export interface BackupTargets {
@@ -46,6 +50,8 @@ export const openBackupTargets = (parts: {
   readonly clusterId: string;
   readonly directory: string;
   readonly stopping: AbortSignal;
+  /** A target was added, changed or removed. */
+  onChange?(): void;
 }): BackupTargets => {
   const { runtime, tables, rpc, members, formats } = parts;
   const reporter = (): HostId =>
@@ -68,22 +74,24 @@ export const openBackupTargets = (parts: {
     archives,
     verifier,
     probe: openProbe(parts),
-    targetRemoved: tellReporter,
+    targetsChanged() {
+      parts.onChange?.();
+      return tellReporter();
+    },
   });
 
   let findings: CheckResult[] = [];
+  let live: Target[] = [];
   let removedIds: string[] = [];
   const look = async (): Promise<null> => {
     const isReporter = formats.level() >= 7 && reporter() === members.self;
     // Checks first: a target that is added in between must not pass for a removed one.
     const all = isReporter ? await checks.all() : new Map<string, never>();
-    const live = all.size > 0 ? await targets.list() : [];
+    live = all.size > 0 ? await targets.list() : [];
     removedIds = [...all.keys()].filter((id) => !live.some((target) => target.id === id));
-    findings = live.flatMap(({ id, name }) => {
-      const damage = all.get(id)?.damage;
-      const text = `Backup ${damage?.backupId} at the target "${name}" is damaged. ${damage?.error}`;
-      return damage ? [clusterFinding('BACKUP_DAMAGED', text, { type: 'backup-target', id, name })] : [];
-    });
+    findings = live.flatMap((target) =>
+      checkFindings(target, all.get(target.id) ?? {}, runtime.clock.wallMs()),
+    );
     return null;
   };
   rpc.handle(lookMethod, look);
@@ -92,7 +100,14 @@ export const openBackupTargets = (parts: {
     await look();
     for (const id of removedIds) await archives.forget(id, signal);
   };
-  let upkeep: Reconciler | undefined;
+  const checking = { ...parts, archives, checks };
+  const probe = (signal: AbortSignal): Promise<unknown> =>
+    Promise.all(live.map((target) => probeNewest(checking, target, signal)));
+  const verify = async (signal: AbortSignal): Promise<number> => {
+    const stepped = await Promise.all(live.map((target) => verifyNextPart(checking, target, signal)));
+    return stepped.includes(true) ? 0 : checkMs;
+  };
+  let loops: Reconciler[] = [];
 
   return {
     targets,
@@ -100,8 +115,12 @@ export const openBackupTargets = (parts: {
     pauseExposed: () => pauseExposed(targets, parts.roster),
     findings: () => findings,
     start() {
-      upkeep = startReconciler({ runtime, reconcile }, { name: 'backup targets', periodMs: lookMs });
+      loops = [
+        startReconciler({ runtime, reconcile }, { name: 'backup targets', periodMs: lookMs }),
+        startReconciler({ runtime, reconcile: probe }, { name: 'backup probe', periodMs: checkMs }),
+        startReconciler({ runtime, reconcile: verify }, { name: 'backup verification', periodMs: checkMs }),
+      ];
     },
-    stop: () => Promise.all([upkeep?.stop(), verifier.stopped()]),
+    stop: () => Promise.all([...loops.map((loop) => loop.stop()), verifier.stopped()]),
   };
 };

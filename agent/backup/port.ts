@@ -10,6 +10,8 @@ export interface Target extends TargetAccess {
   readonly createdAtMs: number;
   /** The time between two backups. null: only on request. */
   readonly everyMs: number | null;
+  /** All data is read back within this time. null: only on request. Absent: the default. */
+  readonly verifyEveryMs?: number | null;
   readonly retention: Retention;
   /** For all hosts together. null: no limit. */
   readonly bytesPerSecond: number | null;
@@ -38,13 +40,21 @@ export interface Targets {
 }
 
 export interface Archives {
-  /** Checks the key and the format. Reads are not limited by the target's bandwidth. Each waits out 429 and 503 for `throttledMs`. */
+  /**
+   * Checks the key and the format. Reads record the damage that they meet, and are not limited by the target's bandwidth.
+   * Each waits out 429 and 503 for `throttledMs`.
+   */
   open(target: Target, signal?: AbortSignal, throttledMs?: number): Promise<Archive>;
   /** All writers of all hosts share the target's bandwidth. The signal ends all of the writer's work. */
-  writer(target: Target, signal: AbortSignal): Promise<ArchiveWriter>;
+  writer(
+    target: Target,
+    signal: AbortSignal,
+    options?: { readonly hasSpares: boolean },
+  ): Promise<ArchiveWriter>;
   /** For the start of a run: notices objects that are gone from the target, so that they are sent again. Deletes nothing. */
   checkObjects(target: Target, signal: AbortSignal): Promise<void>;
-  /** When verify, prune or `checkObjects` last found an object missing or damaged, or 0. */
+  isDamaged(target: Target, backupId: string): Promise<boolean>;
+  /** A time before which backups may need a damaged object, or 0. */
   damageFoundAtMs(target: Target): Promise<number>;
   /** Applies the retention and deletes what nothing needs. Safe to repeat. A target that refuses deletes is no error. */
   prune(target: Target, options: PruneOptions): Promise<Pruned>;

@@ -1,4 +1,5 @@
 /** The operator API for backup targets, the lists of their backups, and verification. */
+
 import { ShoalError } from '../../proto/error.ts';
 import { newHexId } from '../../proto/ids.ts';
 import {
@@ -14,6 +15,7 @@ import type { Runtime } from '../runtime/ports.ts';
 import type { Checks } from './checks.ts';
 import type { Archives, Target } from './port.ts';
 import type { ProbeTarget } from './probe-target.ts';
+import { verifyEveryMsDefault } from './scheduled-checks.ts';
 import { nameTaken, type TargetRecords } from './targets.ts';
 import type { Verifier } from './verify.ts';
 
@@ -39,6 +41,7 @@ const targetView = (target: Target): ShownTarget => {
   return {
     ...{ name, url, ...(endpoint && { endpoint }), ...(region && { region }) },
     ...{ everyMs, retention, bytesPerSecond, buckets: [...buckets], isPaused, createdAtMs },
+    verifyEveryMs: target.verifyEveryMs === undefined ? verifyEveryMsDefault : target.verifyEveryMs,
     ...(target.exposedTo && { exposedTo: [...target.exposedTo] }),
   };
 };
@@ -54,7 +57,7 @@ export const serveTargets = (parts: {
   readonly archives: Archives;
   readonly verifier: Verifier;
   readonly probe: ProbeTarget;
-  targetRemoved(): Promise<unknown>;
+  targetsChanged(): Promise<unknown>;
 }): void => {
   const { http, formats, targets, checks, verifier, probe } = parts;
   const requireLevel = (): void => formats.require(7, 'use backups');
@@ -80,6 +83,7 @@ export const serveTargets = (parts: {
     const target = { ...asked, rosterVersion, ...(region && { region }) };
     await targets.add(target);
     record('backup_target.add', name, { url });
+    await parts.targetsChanged();
     return { body: { target: targetView(target), warnings } };
   });
 
@@ -101,6 +105,7 @@ export const serveTargets = (parts: {
       : undefined;
     const target = await targets.change(before, (current) => changed(current, body));
     call.record('backup_target.set', target.name, { fields: Object.keys(body).join(', ') });
+    await parts.targetsChanged();
     return { body: { target: targetView(target), warnings: probed?.warnings ?? [] } };
   });
 
@@ -110,7 +115,7 @@ export const serveTargets = (parts: {
     await checks.change(target.id, (check) => ({ ...check }));
     await targets.remove(target);
     call.record('backup_target.remove', target.name, { url: target.url });
-    await parts.targetRemoved();
+    await parts.targetsChanged();
     return {};
   });
 

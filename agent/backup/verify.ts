@@ -1,5 +1,5 @@
 /** Reads a backup back, on the host that was asked. Its progress is in the target's register, so any host can show it. */
-import { hasCode, ShoalError } from '../../proto/error.ts';
+import { asShoalError, hasCode, ShoalError } from '../../proto/error.ts';
 import { newHexId } from '../../proto/ids.ts';
 import type { Verification } from '../../proto/rest/cluster/backup-target.ts';
 import { secondMs } from '../../proto/units.ts';
@@ -26,7 +26,7 @@ export interface Verifier {
   stopped(): Promise<unknown>;
 }
 
-const shown = ({ verification }: Check, nowMs: number): Verification | undefined => {
+export const shown = ({ verification }: Check, nowMs: number): Verification | undefined => {
   if (!verification) return undefined;
   const { renewedAtMs, ...rest } = verification;
   if (rest.state !== 'running' || nowMs - renewedAtMs < leaseMs) return rest;
@@ -54,7 +54,6 @@ export const openVerifier = (parts: {
     target: Target,
     archive: Archive,
     state: Verification,
-    save: () => Promise<void>,
     signal: AbortSignal,
   ): Promise<void> => {
     const { clusterId, backupId } = state;
@@ -63,11 +62,8 @@ export const openVerifier = (parts: {
         await archives.pace(target, bytes, signal);
         state.readBytes += bytes;
       },
-      async damaged(object, { message }) {
+      async damaged({ message }) {
         if (state.damagedObjects++ < errorsMax) state.errors.push(message);
-        // First, or a crash would leave the next run trusting this backup, with no row left to tell it better.
-        if (state.damagedObjects === 1) await save();
-        if (clusterId === parts.clusterId) await archives.indexOf(target.id).forget(object);
       },
     };
     try {
@@ -103,7 +99,7 @@ export const openVerifier = (parts: {
       { runtime, reconcile: save },
       { name: 'backup verify', periodMs: renewMs, firstAfterMs: renewMs },
     );
-    await verify(target, archive, state, save, AbortSignal.any([parts.stopping, replaced.signal])).finally(
+    await verify(target, archive, state, AbortSignal.any([parts.stopping, replaced.signal])).finally(
       renewal.stop,
     );
     await save();
@@ -111,12 +107,14 @@ export const openVerifier = (parts: {
 
   /** No backup can be restored while the marker is damaged. */
   const open = (target: Target, signal: AbortSignal): Promise<Archive> =>
-    archives.open(target, signal, throttledMsMax).catch(async (thrown) => {
+    archives.inspect(target, signal, throttledMsMax).catch(async (thrown) => {
       const nowMs = clock.wallMs();
       if (hasCode(thrown, 'DAMAGED'))
         await checks.change(target.id, (check) =>
           check.newestId === undefined ? check : withDamage(check, check.newestId, thrown.message, nowMs),
         );
+      else if (!signal.aborted)
+        await checks.change(target.id, (check) => ({ ...check, unreadable: asShoalError(thrown).message }));
       throw thrown;
     });
 

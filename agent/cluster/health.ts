@@ -2,7 +2,14 @@
  * The health of the cluster. Each host knows what it still has to copy or repair; the host that is asked adds up
  * the reports of all reachable hosts. A host that does not report is a finding. No quorum is needed.
  */
-import { type Finding, type FindingCode, finding, hostSubject, type Subject } from '../../proto/finding.ts';
+import {
+  type Finding,
+  type FindingCode,
+  finding,
+  hostSubject,
+  isAdvice,
+  type Subject,
+} from '../../proto/finding.ts';
 import type { HostId } from '../../proto/ids.ts';
 import type { Health } from '../../proto/rest/cluster/upkeep.ts';
 import { MiB } from '../../proto/units.ts';
@@ -209,6 +216,7 @@ export const healthOf = async (
   const nameOf = (hostId: HostId): string => members.get(hostId)?.name ?? hostId;
   const view: View = { ...facts, members, layout, states, nameOf };
   const all = members.list();
+  const clusterWide = clusterWideFindings(states);
   // The worst come first.
   const findings = [
     ...voterFindings(view),
@@ -219,7 +227,7 @@ export const healthOf = async (
     ...formatFindings(all),
     ...clockFindings(states, nameOf),
     ...waitingFindings(states, nameOf),
-    ...clusterWideFindings(states),
+    ...clusterWide.filter((found) => !isAdvice(found)),
     ...[...states].flatMap(([hostId, state]) =>
       state ? hostFindings(hostSubject(hostId, nameOf(hostId)), state, layout.newest) : [],
     ),
@@ -233,6 +241,7 @@ export const healthOf = async (
         : 'green',
     findings: findings.map(({ text }) => text),
     details: findings,
+    advice: clusterWide.filter(isAdvice),
     hosts: { alive: count('alive'), suspect: count('suspect'), dead: count('dead'), total: all.length },
     layout: { newest: layout.newest, settled: layout.settled, paused: layout.paused !== null },
     repair: {

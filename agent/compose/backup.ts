@@ -1,6 +1,6 @@
 /** Opens the parts of backup, which stand on all services. */
 import { openBackupTargets } from '../backup/open-targets.ts';
-import type { BackupSample } from '../backup/run/open-runs.ts';
+import type { BackupSample, Runs } from '../backup/run/open-runs.ts';
 import type { Api } from '../http/frame.ts';
 import { openBackupPicks } from './backup-picks.ts';
 import { openBackupRuns } from './backup-runs.ts';
@@ -24,12 +24,19 @@ export const openBackup = (
   const starts: (() => void)[] = [];
   const { clusterId } = core.cluster;
   const { rpc, roster } = core.peer;
-  const backupTargets = openBackupTargets({ ...core, rpc, roster, http: operatorApi, clusterId });
+  const backupTargets = openBackupTargets({
+    ...core,
+    rpc,
+    roster,
+    http: operatorApi,
+    clusterId,
+    onChange: () => runs.refresh(),
+  });
   core.closing('backup targets', backupTargets.stop);
   core.addHealthCheck(backupTargets.findings);
   core.keys.beforeDraw(backupTargets.pauseExposed);
   starts.push(backupTargets.start);
-  const runs = openBackupRuns(core, services, operatorApi, backupTargets);
+  const runs: Runs = openBackupRuns(core, services, operatorApi, backupTargets);
   starts.push(runs.start, openBackupPicks(core, services, operatorApi, backupTargets, origin).start);
 
   return {

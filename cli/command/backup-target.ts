@@ -21,6 +21,7 @@ type OrNone = number | 'none';
 
 interface SettingOptions extends TargetOptions {
   readonly every?: OrNone;
+  readonly verifyEvery?: OrNone;
   readonly bandwidth?: OrNone;
   readonly keepLast?: number;
   readonly keepDaily?: number;
@@ -48,6 +49,11 @@ const parseBandwidth = (text: string): OrNone => {
 const settingOptions = (command: Command): Command =>
   s3Options(online(command))
     .option('--every <duration>', 'time between backups, such as 6h, or "never" (at first: 1d)', parseEvery)
+    .option(
+      '--verify-every <duration>',
+      'read all data back within this time, or "never" (at first: 30d)',
+      parseEvery,
+    )
     .option('--keep-last <count>', 'keep the newest backups (at first: 3)', wholeNumber)
     .option('--keep-daily <count>', 'also keep the newest of so many days (at first: 7)', wholeNumber)
     .option('--keep-weekly <count>', 'also keep the newest of so many weeks (at first: 4)', wholeNumber)
@@ -65,7 +71,7 @@ const settingOptions = (command: Command): Command =>
     .option('--pause', 'start no scheduled backups');
 
 const changesOf = (options: SettingOptions): TargetChanges => {
-  const { every, bandwidth, bucket, pause, resume } = options;
+  const { every, verifyEvery, bandwidth, bucket, pause, resume } = options;
   if (pause && resume) throw new ShoalError('BAD_REQUEST', 'Give --pause or --resume, not both');
   const kept = {
     last: options.keepLast,
@@ -76,6 +82,7 @@ const changesOf = (options: SettingOptions): TargetChanges => {
   const retention = Object.entries(kept).filter(([, count]) => count !== undefined);
   return {
     ...(every !== undefined && { everyMs: every === 'none' ? null : every }),
+    ...(verifyEvery !== undefined && { verifyEveryMs: verifyEvery === 'none' ? null : verifyEvery }),
     ...(bandwidth !== undefined && { bytesPerSecond: bandwidth === 'none' ? null : bandwidth }),
     ...(retention.length > 0 && { retention: Object.fromEntries(retention) }),
     ...(bucket !== undefined && { buckets: bucket || [] }),

@@ -8,10 +8,12 @@ import { type Format, printOne } from '../output.ts';
 import { online, settingsOf } from './options.ts';
 import { type Wait, waitOption, waitUntil } from './wait.ts';
 
-const healthText = ({ status, hosts, layout, findings }: Health): string => {
+const healthText = ({ status, hosts, layout, findings, advice = [] }: Health): string => {
   const state = `${layout.settled ? 'settled' : 'settling'}${layout.paused ? ', paused' : ''}`;
   const summary = `${status}: ${hosts.alive} of ${hosts.total} hosts alive, layout ${layout.newest} ${state}`;
-  return [summary, ...findings].join('\n  ');
+  return [summary, ...findings, ...advice.map(({ text, nextStep }) => `Advice: ${text}. ${nextStep}`)].join(
+    '\n  ',
+  );
 };
 
 const printHealth = (format: Format, health: Health): void => {
@@ -39,7 +41,7 @@ export const healthCommands = (program: Command): void => {
     program.command('health').description('show whether all hosts are up and all data is fully replicated'),
   )
     .addOption(waitOption('health is green'))
-    .option('--upgrading', 'with --wait: do not wait for hosts that are not upgraded yet')
+    .option('--upgrading', 'with --wait: do not wait for hosts that are not upgraded yet, or for backups')
     .option('--check', 'exit with 0 for green, 1 for yellow, 2 for red, and 3 if the health is unknown')
     .action(async ({ wait, upgrading, check }: HealthOptions, command: Command) => {
       const { operator, format } = settingsOf(command);
@@ -51,7 +53,9 @@ export const healthCommands = (program: Command): void => {
       if (wait === undefined) return report(await ask());
       await waitUntil(wait, async () => {
         const health = await ask();
-        const pending = findingsIn(health).find(({ code }) => !(upgrading && code === 'HOST_NOT_UPGRADED'));
+        const pending = findingsIn(health).find(
+          ({ code }) => !(upgrading && /^(HOST_NOT_UPGRADED$|BACKUP_)/.test(code)),
+        );
         return pending?.text ?? report(health);
       }).catch(async (error: unknown) => {
         if (!check || !hasCode(error, 'TIMEOUT')) throw error;

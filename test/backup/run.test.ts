@@ -1,4 +1,4 @@
-import { globSync, rmSync, statSync } from 'node:fs';
+import { globSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import { knownChunks } from '../../agent/backup/run/known-chunks.ts';
@@ -250,6 +250,40 @@ test.serial('a target that was emptied gets everything again', async (t) => {
   }
 });
 
+test.serial(
+  'no single object costs the records or a list, also after a prune, and a run repairs the marker',
+  async (t) => {
+    const rig = await openRig(t);
+    await rig.add('volume', 'data', 0);
+    const { id } = await rig.run();
+    const whole = await rig.readBack(id);
+    const paths = globSync(join(rig.folder, 'clusters/*/data/*/*'));
+    t.is(paths.length, 6);
+    for (const path of paths) {
+      renameSync(path, `${path}.away`);
+      t.deepEqual(await rig.readBack(id), whole);
+      renameSync(`${path}.away`, path);
+    }
+    rmSync(join(rig.folder, 'shoal-archive.json'));
+    t.is((await rig.run()).status, 'succeeded');
+  },
+);
+
+test.serial('a run sends again what a host with a slow clock found altered', async (t) => {
+  const rig = await openRig(t);
+  await rig.add('volume', 'data', 8);
+  const { manifest } = await rig.readBack((await rig.run()).id);
+  const archive = await rig.hosts[0].archives.open(rig.target);
+  const list = (await Array.fromAsync(archive.parts(manifest))).find(({ items }) => items === 8);
+  const [chunk] = await Array.fromAsync(archive.readPart(clusterId, list));
+  const [path] = globSync(join(rig.folder, '**', chunk.place.object));
+  writeFileSync(path, Buffer.alloc(statSync(path).size));
+  rig.world.aheadMs = -dayMs;
+  await t.throwsAsync(archive.getChunk(clusterId, chunk));
+  rig.world.aheadMs = 0;
+  t.deepEqual((await rig.readBack((await rig.run()).id)).found.data.chunks, rig.chunkIdsOf('data'));
+});
+
 test.serial('a run that hangs can be cancelled, and otherwise ends by itself', async (t) => {
   const rig = await openRig(t);
   await rig.add('server', 'web', 1);
@@ -300,14 +334,14 @@ test.serial('removing a target stops its run, and releases its captures and unit
   t.deepEqual(await backupIds(rig), [kept.id]);
 });
 
-test.serial('health shows a backup that is overdue, unless the target is paused', async (t) => {
+test.serial('health shows a backup that is overdue, or else that its target is paused', async (t) => {
   const rig = await openRig(t, { target: { everyMs: hourMs } });
   await rig.run();
   const gate = gateAt(rig, 'commit');
   rig.world.aheadMs = 2 * hourMs;
   await hasFindings(rig.hosts[0], 'BACKUP_OVERDUE');
   await rig.targets.change(rig.target, (target) => ({ ...target, isPaused: true }));
-  await hasFindings(rig.hosts[0]);
+  await hasFindings(rig.hosts[0], 'BACKUP_PAUSED');
   gate.open();
   t.is((await rig.status()).nextAtMs, null);
 });

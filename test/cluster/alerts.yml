@@ -36,9 +36,13 @@ tests:
       - { series: 'shoal_disk_size_bytes{instance="b"}', values: 100x800 }
       - { series: 'shoal_disk_free_bytes{instance="b"}', values: 9x800 }
       - { series: 'shoal_host_findings{instance="b"}', values: 1x800 }
+      - { series: 'shoal_backup_failures{instance="a",target="nas"}', values: 0x800 }
+      - { series: 'shoal_backup_failures{instance="a",target="offsite"}', values: 1x800 }
+      - { series: 'shoal_backup_findings{instance="a",code="BACKUP_FAILED"}', values: 1x800 }
+      - { series: 'shoal_backup_findings{instance="a",code="BACKUP_OVERDUE"}', values: 1x800 }
     promql_expr_test:
       - expr: count by (instance) (ALERTS{alertstate="firing"})
         eval_time: 13h
         exp_samples:
           - { labels: '{instance="b"}', value: 10 }
-          - { labels: "{}", value: 2 }
+          - { labels: "{}", value: 4 }

@@ -25,6 +25,11 @@ export const manifestName = (clusterId: string, id: string): string =>
 export const dataName = (clusterId: string, object: string): string =>
   `${folderOf(clusterId, 'data')}${checked(object).slice(0, 2)}/${object}`;
 
+export const dataFolderCount = 256;
+
+export const dataFolder = (clusterId: string, folder: number): string =>
+  `${folderOf(clusterId, 'data')}${folder.toString(16).padStart(2, '0')}/`;
+
 export const holdName = (clusterId: string, id: string, untilMs: number): string =>
   `${folderOf(clusterId, 'holds')}${checked(id)}.${untilMs}`;
 

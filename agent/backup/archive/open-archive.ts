@@ -1,4 +1,5 @@
 /** Reads an archive. It needs nothing of a cluster. */
+
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import { boundedMap } from '../../base/bounded-map.ts';
 import type { Runtime } from '../../runtime/ports.ts';
@@ -11,8 +12,9 @@ import { sharedCacheBytes } from './limits.ts';
 import { clustersAt, findBackups, getManifest, readable } from './manifests.ts';
 import { checkMarker } from './marker.ts';
 import { dataName, manifestName } from './names.ts';
-import type { Archive, BackupListing, BlobTree, Manifest, TargetAccess } from './port.ts';
+import type { Archive, BackupListing, BlobTree, Manifest, OnDamage, TargetAccess } from './port.ts';
 import { damaged, type SealedStore, sealedStore } from './sealed-store.ts';
+import { spareOf } from './spare.ts';
 
 /** Requests end by their own timeouts. */
 const never = (): AbortSignal => new AbortController().signal;
@@ -43,7 +45,11 @@ export const archiveIn = ({ clock }: Pick<Runtime, 'clock'>, store: SealedStore)
     const early = await fetching.get(name)?.catch(() => undefined);
     let object = sharedObjects.get(name) ?? (early && early.length > place.bytes ? early : undefined);
     if (!object) {
-      const fetched = fetchObject(name, signal);
+      const fetched = fetchObject(name, signal).catch((thrown) =>
+        place.hasSpare && hasCode(thrown, 'DAMAGED')
+          ? fetchObject(dataName(clusterId, spareOf(place.object)), signal)
+          : Promise.reject(thrown),
+      );
       fetching.set(name, fetched);
       object = await fetched.finally(() => fetching.delete(name));
       if (place.offset === 0 && object.length === place.bytes) return object;
@@ -54,13 +60,22 @@ export const archiveIn = ({ clock }: Pick<Runtime, 'clock'>, store: SealedStore)
     return Buffer.from(object.subarray(place.offset, place.offset + place.bytes));
   };
 
-  const readPart = <Item>(clusterId: string, part: BlobTree, signal?: AbortSignal): AsyncIterable<Item> =>
-    walkTree(part, (place) => getChunk(clusterId, { place }, signal));
+  const readPart = <Item>(
+    clusterId: string,
+    part: BlobTree,
+    signal?: AbortSignal,
+    onDamage?: OnDamage,
+  ): AsyncIterable<Item> =>
+    walkTree(part, (place) =>
+      getChunk(clusterId, { place }, signal).catch((thrown) =>
+        onDamage && hasCode(thrown, 'DAMAGED') ? void onDamage(thrown) : Promise.reject(thrown),
+      ),
+    );
 
   return {
     getChunk,
     readPart,
-    parts: (manifest, signal) => readPart(manifest.clusterId, manifest.parts, signal),
+    parts: (manifest, signal, onDamage) => readPart(manifest.clusterId, manifest.parts, signal, onDamage),
     hold: (manifest, holder, signal = never()) => holds.hold(manifest, holder, signal),
     heldBy: (holder, signal = never()) => holds.heldBy(holder, signal),
     release: (holder, signal = never()) => holds.release(holder, signal),

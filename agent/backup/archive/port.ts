@@ -7,12 +7,14 @@
  *
  *   FORBIDDEN       a wrong recovery key, or credentials that the target refuses
  *   NOT_FOUND       no archive at the target (or a directory that is not mounted), or no such backup
- *   DAMAGED         an object is missing, altered, truncated or swapped
+ *   DAMAGED         an object is missing, altered, truncated, swapped or in an archive class
  *   NOT_ACCEPTABLE  a newer format
  *   DISK_FULL       the target is full
  *   UNREACHABLE     the target is down or stalled, after some retries
  */
+
 import type { TargetAddress } from '../../../proto/backup-target.ts';
+import type { ShoalError } from '../../../proto/error.ts';
 import type { Piece } from '../../chunk/port.ts';
 import type { PortableKeys } from '../../peer/keys/portable-keys.ts';
 
@@ -26,6 +28,8 @@ export interface Place {
   readonly object: string;
   readonly offset: number;
   readonly bytes: number;
+  /** A second object has the same content. See `spare.ts`. */
+  readonly hasSpare?: true;
 }
 
 export interface StoredChunk extends Piece {
@@ -82,13 +86,21 @@ export interface BackupListing {
   readonly unreadable: readonly { readonly clusterId: string; readonly id: string; readonly error: string }[];
 }
 
+/** With it, a stream goes on after a blob that is damaged, and lacks that blob's items. */
+export type OnDamage = (error: ShoalError) => void;
+
 export interface Archive {
   /** Of one cluster, or of all that write to this target. */
   backups(clusterId?: string, signal?: AbortSignal): Promise<BackupListing>;
   backup(clusterId: string, id: string, signal?: AbortSignal): Promise<Manifest>;
-  parts(manifest: Manifest, signal?: AbortSignal): AsyncIterable<PartRef>;
-  readPart<Item>(clusterId: string, part: BlobTree, signal?: AbortSignal): AsyncIterable<Item>;
-  /** A chunk's bytes as they were put, with one request at most. They are the caller's. */
+  parts(manifest: Manifest, signal?: AbortSignal, onDamage?: OnDamage): AsyncIterable<PartRef>;
+  readPart<Item>(
+    clusterId: string,
+    part: BlobTree,
+    signal?: AbortSignal,
+    onDamage?: OnDamage,
+  ): AsyncIterable<Item>;
+  /** A chunk's bytes as they were put, with one request unless it needs the spare. They are the caller's. */
   getChunk(clusterId: string, chunk: Pick<StoredChunk, 'place'>, signal?: AbortSignal): Promise<Uint8Array>;
   /** Throws DAMAGED for the first chunk whose object is missing or too short. It lists the folder, and reads no data. */
   checkPresent(

@@ -1,16 +1,18 @@
 /** Reads every object of a backup. It goes on after damage, to find all that must be sent again. */
+
 import { hasCode, type ShoalError } from '../../../proto/error.ts';
 import { boundedMap } from '../../base/bounded-map.ts';
 import { gate } from '../../chunk/pacing/gate.ts';
 import { readsMax, seenPlacesMax } from './limits.ts';
 import type { Archive, Manifest, Place } from './port.ts';
+import { copiesOf } from './spare.ts';
 import { neededChunks, placeKey } from './walk-backup.ts';
 
 export interface VerifyHooks {
   /** Before each read, which it may delay. */
   willRead(bytes: number): Promise<void>;
   /** Once for each object. */
-  damaged(object: string, error: ShoalError): Promise<void>;
+  damaged(error: ShoalError): Promise<void>;
 }
 
 /** Throws NOT_FOUND if the backup expires meanwhile. */
@@ -34,16 +36,19 @@ export const verifyObjects = async (
       bad.set(place.object, true);
       // Prune deletes the manifest before the objects.
       await archive.backup(manifest.clusterId, manifest.id, signal);
-      await hooks.damaged(place.object, thrown);
+      await hooks.damaged(thrown);
       return undefined;
     }
   };
+
+  const readCopies = async (place: Place): Promise<Uint8Array | undefined> =>
+    (await Promise.all(copiesOf(place).map(read))).find((bytes) => bytes !== undefined);
 
   // Not `mapLimit`, which keeps a result for each item.
   const reads = gate(readsMax);
   const failures: unknown[] = [];
   try {
-    for await (const { place } of neededChunks(manifest, read)) {
+    for await (const { place } of neededChunks(manifest, readCopies)) {
       const leave = await reads.enter();
       read(place)
         .catch((thrown) => failures.push(thrown))

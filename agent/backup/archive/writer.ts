@@ -1,4 +1,5 @@
 /** Writes chunks, parts and the manifest. Objects get random names, so no name is ever written or deleted twice. */
+
 import { randomBytes } from 'node:crypto';
 import { boundedMap } from '../../base/bounded-map.ts';
 import { chunkIdOf } from '../../chunk/chunk-name.ts';
@@ -10,6 +11,7 @@ import { dataName, manifestName } from './names.ts';
 import type { ArchiveWriter, Manifest, PartRef, Place } from './port.ts';
 import type { SealedStore } from './sealed-store.ts';
 import type { SentIndex } from './sent-index.ts';
+import { copiesOf, spareOf } from './spare.ts';
 
 const recentPlacesMax = 4 * objectChunksMax;
 const warningsMax = 1_000;
@@ -18,6 +20,8 @@ export interface WriterParts {
   readonly store: SealedStore;
   readonly index: SentIndex;
   readonly clusterId: string;
+  /** Stores the blobs of parts twice. */
+  readonly hasSpares: boolean;
   /** Shared by the host's writers to this target. */
   readonly uploads: Gate;
   /** Waits until the bandwidth limit allows so many bytes. */
@@ -51,7 +55,7 @@ export const openWriter = (parts: WriterParts, outer: AbortSignal): ArchiveWrite
   let sentBytes = 0;
 
   /** Resolves when the pieces have been copied. */
-  const upload = ({ name, pieces, places, bytes }: OpenObject): Promise<void> => {
+  const uploadAs = (name: string, { name: first, pieces, places, bytes }: OpenObject): Promise<void> => {
     const copied = Promise.withResolvers<void>();
     const prepare = async (): Promise<void> => {
       copied.resolve();
@@ -62,7 +66,7 @@ export const openWriter = (parts: WriterParts, outer: AbortSignal): ArchiveWrite
       .run(async () => {
         await store.put(dataName(clusterId, name), pieces, signal, prepare);
         sentBytes += bytes;
-        await index.record(places);
+        if (name === first) await index.record(places);
       }, signal)
       .catch((thrown) => {
         failure.abort(thrown);
@@ -73,10 +77,20 @@ export const openWriter = (parts: WriterParts, outer: AbortSignal): ArchiveWrite
     return copied.promise;
   };
 
+  const hasSpare = (kind: keyof typeof shared): boolean => kind === 'blobs' && parts.hasSpares;
+  const upload = async (kind: keyof typeof shared, object: OpenObject): Promise<void> => {
+    // The spare first, since the places count as soon as the other object has arrived.
+    if (hasSpare(kind)) {
+      await uploadAs(spareOf(object.name), object);
+      await Promise.all(running);
+    }
+    await uploadAs(object.name, object);
+  };
+
   const uploadShared = async (kind: keyof typeof shared): Promise<void> => {
     const object = shared[kind];
     shared[kind] = newObject();
-    if (object.places.size > 0) await upload(object);
+    if (object.places.size > 0) await upload(kind, object);
   };
 
   const put = async (kind: keyof typeof shared, id: string, bytes: Uint8Array): Promise<Place> => {
@@ -85,12 +99,17 @@ export const openWriter = (parts: WriterParts, outer: AbortSignal): ArchiveWrite
     if (known) return known;
     const isAlone = bytes.length > sharedChunkBytesMax;
     const object = isAlone ? newObject() : shared[kind];
-    const place = { object: object.name, offset: object.bytes, bytes: bytes.length };
+    const place: Place = {
+      object: object.name,
+      offset: object.bytes,
+      bytes: bytes.length,
+      ...(hasSpare(kind) && { hasSpare: true }),
+    };
     object.pieces.push(isAlone ? bytes : Buffer.from(bytes));
     object.places.set(id, place);
     object.bytes += bytes.length;
     recent.set(id, place);
-    if (isAlone) await upload(object);
+    if (isAlone) await upload(kind, object);
     else if (object.bytes >= sharedObjectBytes || object.places.size >= objectChunksMax)
       await uploadShared(kind);
     signal.throwIfAborted();
@@ -102,14 +121,17 @@ export const openWriter = (parts: WriterParts, outer: AbortSignal): ArchiveWrite
     signal.throwIfAborted();
     if (recent.has(id)) return recent.get(id);
     const place = await index.placeOf(id);
-    if (!place || !(usable.has(place.object) || (await index.isUsable(place.object)))) return undefined;
-    usable.set(place.object, true);
+    for (const { object } of place ? copiesOf(place) : []) {
+      if (!usable.has(object) && !(await index.isUsable(object))) return undefined;
+      usable.set(object, true);
+    }
     return place;
   };
 
   const putBlob = async (blob: Uint8Array): Promise<Place> => {
     const id = chunkIdOf(blob);
-    return (await find(id)) ?? put('blobs', id, blob);
+    const found = await find(id);
+    return found && (found.hasSpare || !parts.hasSpares) ? found : put('blobs', id, blob);
   };
 
   const flush = async (): Promise<void> => {

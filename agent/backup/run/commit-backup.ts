@@ -79,7 +79,7 @@ export const commitBackup = async (
   if (current?.id !== target.id)
     throw new ShoalError('BUSY', `The backup target "${target.name}" was removed`);
   requireUnexposed(current);
-  const writer = await atTarget(parts.archives.writer(target, signal));
+  const writer = await atTarget(parts.archives.writer(target, signal, { hasSpares: true }));
   attempt.countBytes(() => writer.sentBytes());
   await atTarget(writer.commit(facts, allParts()));
   return {

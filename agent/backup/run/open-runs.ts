@@ -1,4 +1,5 @@
 /** Backup runs on this host: its share of the jobs, the schedule, and what health and the metrics show. */
+
 import type { CheckResult } from '../../../proto/finding.ts';
 import { secondMs } from '../../../proto/units.ts';
 import type { ContentStore } from '../../chunk/port.ts';
@@ -16,6 +17,7 @@ import { ownShards } from '../../table/transaction/own-shards.ts';
 import type { Reader, Transaction } from '../../table/transaction/port.ts';
 import type { Target } from '../port.ts';
 import { holdsJob, performAttempts } from './attempts.ts';
+import { coverageFindings, type SeenTarget } from './coverage.ts';
 import { jobRules } from './job-rules.ts';
 import { formatLevel } from './limits.ts';
 import type { TaskParts } from './parts.ts';
@@ -53,6 +55,8 @@ export interface Runs {
   /** Both are as of this host's last look at the records. */
   findings(): CheckResult[];
   samples(): BackupSample[];
+  /** Makes all hosts look at the records now. */
+  refresh(): void;
   start(): void;
   stop(): Promise<void>;
 }
@@ -61,11 +65,15 @@ export const openRuns = (parts: RunParts): Runs => {
   const { runtime, members, formats, targets, rpc, gossip } = parts;
   const { clock, log } = runtime;
   let watcher: Reconciler | undefined;
-  let seen: readonly (readonly [Target, TargetState | undefined])[] = [];
+  let seen: readonly SeenTarget[] | undefined;
 
-  const reportEnd = async (targetId: string): Promise<void> => {
+  const refresh = (): void => {
     gossip.publish(endedTopic, null);
     watcher?.poke();
+  };
+
+  const reportEnd = async (targetId: string): Promise<void> => {
+    refresh();
     const state = await states.get(store.reader(), targetId);
     const run = state?.ended[0];
     if (!state || !run || run.status === 'cancelled') return;
@@ -147,9 +155,16 @@ export const openRuns = (parts: RunParts): Runs => {
   serveRuns({ ...parts, store });
 
   return {
-    findings: () => seen.flatMap(([target, state]) => findingsOf(target, state, clock.wallMs())),
+    refresh,
+    findings: () =>
+      seen
+        ? [
+            ...seen.flatMap(([target, state]) => findingsOf(target, state, clock.wallMs())),
+            ...coverageFindings(seen, formats.level(), clock.wallMs()),
+          ]
+        : [],
     samples: () =>
-      seen.map(([{ name }, state]) => ({
+      (seen ?? []).map(([{ name }, state]) => ({
         target: name,
         lastSuccessAtMs: state?.lastSuccess?.startedAtMs ?? 0,
         failureCount: state?.failures?.count ?? 0,

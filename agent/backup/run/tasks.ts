@@ -32,8 +32,10 @@ const plan: Task = async (parts, attempt, target) => {
       () => true,
       (error: unknown) => (hasCode(error, 'NOT_FOUND', 'DAMAGED') ? false : Promise.reject(error)),
     );
+  const { base } = state;
+  const isThere = base !== null && (await atTarget(findBase(base.id)));
   await atTarget(parts.archives.checkObjects(target, signal));
-  const hasBase = state.base !== null && (await atTarget(findBase(state.base.id)));
+  const hasBase = isThere && !(await parts.archives.isDamaged(target, base.id));
 
   async function* resources(): AsyncGenerator<Resource, void> {
     yield { kind: 'records' };
@@ -97,7 +99,10 @@ const sendUnit = async (parts: TaskParts, attempt: Attempt, target: Target, unit
     ? (await parts.units.get({ targetId, runId: baseId }, job.task.key))?.result
     : undefined;
   const lastList = last?.parts.find(({ kind }) => kind === 'chunks');
-  const writer = await atTarget(parts.archives.writer(target, signal));
+  // A bucket's rows hold its small objects, which would double.
+  const writer = await atTarget(
+    parts.archives.writer(target, signal, { hasSpares: resource.kind !== 'bucket' }),
+  );
   attempt.countBytes(() => writer.sentBytes());
 
   async function* lastChunks(): AsyncGenerator<StoredChunk, void> {

@@ -7,6 +7,8 @@ export interface Listed {
   readonly name: string;
   readonly bytes: number;
   readonly modifiedAtMs: number;
+  /** In a storage class that cannot be read until it is thawed. */
+  readonly isArchived?: true;
   /** Of a bucket with versions: all of them, and then its delete markers. */
   readonly versions?: readonly string[];
 }
@@ -37,3 +39,6 @@ export interface TargetStore {
 
 /** At the top of every target. In a directory it also shows that the file system is mounted. */
 export const markerName = 'shoal-archive.json';
+
+export const archivedFault =
+  'is in an archive class. Thaw it to read it, and remove the lifecycle rule that moved it';

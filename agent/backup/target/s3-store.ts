@@ -8,7 +8,7 @@ import { type Answer, keptConnection } from '../../image/store/send.ts';
 import { childOf, childrenOf, textOf, type XmlNode } from '../../object/s3/xml-reader.ts';
 import type { Clock } from '../../runtime/ports.ts';
 import { listPageKeys, transferMsMax } from './limits.ts';
-import type { Listed, TargetStore } from './port.ts';
+import { archivedFault, type Listed, type TargetStore } from './port.ts';
 
 type Query = Readonly<Record<string, string>>;
 
@@ -127,6 +127,8 @@ export const openS3Target = (
       s3
         .call(prefix + name, { method: 'GET', query, signal }, (answer) => fill(answer, into))
         .catch((thrown) => {
+          if (refusalOf(thrown).s3Code === 'InvalidObjectState')
+            throw new ShoalError('DAMAGED', `The backup object ${name} at ${label} ${archivedFault}`);
           if (isMissing(thrown)) return undefined;
           throw thrown;
         }),
@@ -211,6 +213,7 @@ export const openS3Target = (
           name,
           bytes: stored.reduce((sum, entry) => sum + Number(textOf(entry, 'Size') ?? 0), 0),
           modifiedAtMs: Date.parse(textOf(oldest, 'LastModified') ?? '') || 0,
+          ...(/^(GLACIER|DEEP_ARCHIVE)$/.test(textOf(oldest, 'StorageClass') ?? '') && { isArchived: true }),
           ...(versions.join() !== 'null' && { versions }),
         };
       }

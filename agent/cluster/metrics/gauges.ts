@@ -149,6 +149,21 @@ export const gauges: Readonly<Record<string, Definition>> = {
   shoal_backup_failures: gaugeBy('target', 'Runs that failed or were incomplete since then.', ({ backups }) =>
     Object.fromEntries(backups.map((each) => [each.target, each.failureCount])),
   ),
+  shoal_backup_findings: gaugeBy(
+    'code',
+    'Warnings about backups that this host reports to health.',
+    ({ state }) => {
+      const found = state.checks?.filter(
+        ({ code, severity }) => code.startsWith('BACKUP_') && severity !== 'info',
+      );
+      return Object.fromEntries(
+        Array.from(
+          Map.groupBy(found ?? [], ({ code }) => code),
+          ([code, all]) => [code, all.length],
+        ),
+      );
+    },
+  ),
   shoal_process_resident_memory_bytes: gauge("The agent's resident memory.", () => process.memoryUsage.rss()),
   shoal_process_start_time_seconds: gauge(
     'When the agent started, as Unix time.',

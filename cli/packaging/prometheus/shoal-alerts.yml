@@ -90,3 +90,17 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} reports a problem with its settings or services."
           description: '"shoal health" describes it.'
+      - alert: ShoalBackupFailed
+        expr: max by (job, target) (shoal_backup_failures) > 0
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "The last backup to {{ $labels.target }} failed or is incomplete."
+          description: '"shoal backup status" says why.'
+      - alert: ShoalBackupNeedsAttention
+        expr: max by (job, code) (shoal_backup_findings{code!="BACKUP_FAILED"}) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The cloud may have no recent backup that can be restored: {{ $labels.code }}."
+          description: '"shoal health" describes it.'

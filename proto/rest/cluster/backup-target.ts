@@ -18,6 +18,10 @@ export type Retention = Static<typeof Retention>;
 const shownSettings = {
   /** null: only on request. */
   everyMs: Type.Union([Type.Integer({ minimum: minuteMs, maximum: 366 * dayMs }), Type.Null()]),
+  /** All data is read back within this time. null: only on request. Older agents send none. */
+  verifyEveryMs: Type.Optional(
+    Type.Union([Type.Integer({ minimum: minuteMs, maximum: 366 * dayMs }), Type.Null()]),
+  ),
   /** For all hosts together. null: no limit. */
   bytesPerSecond: Type.Union([Type.Integer({ minimum: 64 * KiB }), Type.Null()]),
   /** `PROJECT_ID/BUCKET`, `PROJECT_ID/*`, `BUCKET` or `*`. */

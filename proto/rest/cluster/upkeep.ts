@@ -26,6 +26,8 @@ export const Health = Type.Object({
   findings: Type.Array(Type.String()),
   /** The same findings in the same order, as records. Older agents send none. */
   details: Type.Optional(Type.Array(FindingRecord)),
+  /** What would make the cloud safer. It does not change the status. Older agents send none. */
+  advice: Type.Optional(Type.Array(FindingRecord)),
   hosts: Type.Object({
     alive: Type.Number(),
     suspect: Type.Number(),

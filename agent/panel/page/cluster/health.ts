@@ -66,7 +66,9 @@ export const HealthPage = (): Children =>
           empty: {
             icon: 'check',
             title: 'No findings',
-            text: 'There is nothing to do. A problem appears here with its next step.',
+            text:
+              health.advice?.map(({ text, nextStep }) => `${text}. ${nextStep}`).join(' ') ||
+              'There is nothing to do. A problem appears here with its next step.',
           },
         }),
       ];

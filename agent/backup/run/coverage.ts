@@ -1,0 +1,43 @@
+/** Whether the cloud as a whole has a backup and makes new ones. Pure. */
+import { type CheckResult, clusterFinding } from '../../../proto/finding.ts';
+import { dayMs } from '../../../proto/units.ts';
+import type { Target } from '../port.ts';
+import type { TargetState } from './records.ts';
+
+/** Hosts of earlier levels would turn health yellow for advice. */
+const adviceLevel = 10;
+/** Without any schedule, a backup that is older than this has been forgotten. */
+const unscheduledDaysMax = 35;
+
+export type SeenTarget = readonly [Target, TargetState | undefined];
+
+export const coverageFindings = (
+  seen: readonly SeenTarget[],
+  level: number,
+  nowMs: number,
+): CheckResult[] => {
+  if (seen.length === 0)
+    return level < adviceLevel ? [] : [clusterFinding('BACKUP_NO_TARGET', 'The cloud has no backup target')];
+  const hasSchedule = seen.some(([{ everyMs, isPaused }]) => everyMs !== null && !isPaused);
+  const paused = seen.flatMap(([{ name, isPaused, exposedTo }]) =>
+    isPaused && !exposedTo ? `"${name}"` : [],
+  );
+  if (!hasSchedule && paused.length > 0)
+    return [
+      clusterFinding('BACKUP_PAUSED', `The cloud makes no backups: those to ${paused.join(', ')} are paused`),
+    ];
+  // A run that failed has a finding of its own.
+  if (seen.some(([, state]) => state?.failures)) return [];
+  const times = seen.flatMap(([, state]) => state?.base?.startedAtMs ?? []);
+  if (times.length === 0)
+    return [clusterFinding(hasSchedule ? 'BACKUP_PENDING' : 'BACKUP_MISSING', 'The cloud has no backup yet')];
+  const days = Math.floor((nowMs - Math.max(...times)) / dayMs);
+  return hasSchedule || days < unscheduledDaysMax
+    ? []
+    : [
+        clusterFinding(
+          'BACKUP_MISSING',
+          `No target has a schedule, and the newest backup is ${days} days old`,
+        ),
+      ];
+};

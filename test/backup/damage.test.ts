@@ -1,0 +1,108 @@
+/** Who notices damage at a target, what health says, and what repairs it. */
+import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import test from 'ava';
+import { dataName } from '../../agent/backup/archive/names.ts';
+import { checkFindings } from '../../agent/backup/check-findings.ts';
+import { coverageFindings } from '../../agent/backup/run/coverage.ts';
+import { probeNewest, verifyNextPart } from '../../agent/backup/scheduled-checks.ts';
+import { dayMs, hourMs } from '../../proto/units.ts';
+import { isSame, large, openCluster, readBack, signal, temporaryFolder } from './archive/rig.ts';
+
+const openTarget = async (t) => {
+  const url = temporaryFolder(t);
+  const cluster = await openCluster({ url });
+  const check = () => cluster.checks.get(cluster.target.id);
+  return {
+    ...cluster,
+    url,
+    check,
+    clusterId: 'c1',
+    codes: async () => checkFindings(cluster.target, await check(), Date.now()).map(({ code }) => code),
+    alter({ place }) {
+      const path = join(url, dataName('c1', place.object));
+      writeFileSync(path, readFileSync(path).fill(0, 40, 60));
+    },
+  };
+};
+
+test('any read records its damage, and the next run finds the backups and repairs it, whatever the clock said', async (t) => {
+  const { backUp, alter, archives, target, codes, check, time } = await openTarget(t);
+  const chunks = [large()];
+  await backUp([]);
+  await backUp(chunks);
+  const { stored } = await backUp(chunks);
+  alter(stored[0]);
+  time.aheadMs += 40 * dayMs;
+  await t.throwsAsync((await archives.open(target)).getChunk('c1', stored[0]), { code: 'DAMAGED' });
+  time.aheadMs -= 40 * dayMs;
+  t.deepEqual(await codes(), ['BACKUP_DAMAGED']);
+  await archives.checkObjects(target, signal);
+  t.deepEqual((await check()).damagedIds, ['c1-b2', 'c1-b3']);
+  t.true(isSame(await readBack(target, (await backUp(chunks)).manifest), chunks));
+  t.deepEqual(await codes(), []);
+});
+
+test('a read of what was pruned is no damage', async (t) => {
+  const { backUp, archives, target, codes, prune } = await openTarget(t);
+  const { stored } = await backUp([large()]);
+  await backUp([]);
+  await prune();
+  await t.throwsAsync((await archives.open(target)).getChunk('c1', stored[0]));
+  t.deepEqual(await codes(), []);
+});
+
+test('scheduled verification reads a part at a time, keeps its place, and covers older backups', async (t) => {
+  const rig = await openTarget(t);
+  const { backUp, target, time, check } = rig;
+  const { stored } = await backUp([large(), large()]);
+  await backUp([]);
+  t.false(await verifyNextPart(rig, { ...target, verifyEveryMs: null }, signal));
+  t.true(await verifyNextPart(rig, target, signal, 1));
+  t.false(await verifyNextPart(rig, target, signal, 1));
+  const { folder } = (await check()).pass;
+  time.aheadMs += 3 * hourMs;
+  const asked = [];
+  const readFolder = async (_target, next) => {
+    asked.push(next);
+    throw new Error('The target is down');
+  };
+  await verifyNextPart({ ...rig, archives: { readFolder } }, target, signal);
+  t.deepEqual([asked, await rig.codes()], [[folder], ['BACKUP_UNVERIFIED']]);
+  await verifyNextPart(rig, target, signal);
+  t.deepEqual([(await check()).intactIds, await rig.codes()], [['c1-b2'], []]);
+
+  rig.alter(stored[0]);
+  time.aheadMs += dayMs;
+  await verifyNextPart(rig, target, signal);
+  t.deepEqual([(await check()).damagedIds, await rig.codes()], [['c1-b1'], ['BACKUP_DAMAGED']]);
+  t.false(await verifyNextPart(rig, target, signal));
+});
+
+test('health shows a target that is away or emptied, without a run', async (t) => {
+  const rig = await openTarget(t);
+  const probe = () => probeNewest(rig, rig.target, signal).then(rig.codes);
+  await rig.backUp([]);
+  for (const path of [rig.url, join(rig.url, 'clusters')]) {
+    renameSync(path, `${path}.away`);
+    t.deepEqual(await probe(), ['BACKUP_UNREADABLE']);
+    renameSync(`${path}.away`, path);
+    t.deepEqual(await probe(), []);
+  }
+  rmSync(join(rig.url, 'clusters/c1/data'), { recursive: true });
+  t.deepEqual(await probe(), ['BACKUP_DAMAGED', 'BACKUP_UNREADABLE']);
+});
+
+test('health says when the cloud has no backup or makes none', (t) => {
+  const [daily, manual, made] = [{ everyMs: dayMs }, { everyMs: null }, { base: { startedAtMs: 0 } }];
+  const paused = { ...daily, isPaused: true };
+  const codeAt = (days, ...seen) => coverageFindings(seen, 10, days * dayMs)[0]?.code;
+  t.is(codeAt(0), 'BACKUP_NO_TARGET');
+  t.deepEqual(coverageFindings([], 9, 0), []);
+  t.is(codeAt(0, [daily]), 'BACKUP_PENDING');
+  t.is(codeAt(0, [manual]), 'BACKUP_MISSING');
+  t.is(codeAt(34, [manual, made]), undefined);
+  t.is(codeAt(35, [manual, made]), 'BACKUP_MISSING');
+  t.is(codeAt(0, [paused], [manual, made]), 'BACKUP_PAUSED');
+  t.is(codeAt(0, [paused], [daily, made]), undefined);
+});
