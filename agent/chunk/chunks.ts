@@ -7,6 +7,7 @@ import type { HostId } from '../../proto/ids.ts';
 import { type Code, codeName, codes, fragmentCount } from '../../proto/policy.ts';
 import { type Formats, fixedFormats } from '../membership/formats.ts';
 import type { Members } from '../membership/port.ts';
+import { hostsAt } from '../membership/storage-room.ts';
 import type { Bulk, Rpc } from '../peer/port.ts';
 import type { Ring } from '../ring/port.ts';
 import type { Runtime } from '../runtime/ports.ts';
@@ -23,6 +24,7 @@ import { type ChunkFiles, openChunkFiles } from './disk/chunk-files.ts';
 import { retireTogether } from './disk/directories.ts';
 import { directoryMemory } from './disk/directory-memory.ts';
 import { chunkShelf, type Shelf } from './disk/shelf.ts';
+import { openReads } from './gc/open-reads.ts';
 import { referenceRows } from './gc/reference-rows.ts';
 import { type Keepers, openKeepers } from './keepers.ts';
 import * as limits from './limits.ts';
@@ -56,6 +58,8 @@ interface ChunkStatus {
   /** Held by chunks here, and what they may still take. About right: a moment old. */
   readonly usedBytes: number;
   readonly freeBytes: number;
+  /** Deleted data that waits for collection or compaction. */
+  readonly bytesToFree: number;
   /** Fetched by repairs since the start. */
   readonly repairedBytes: number;
   /** Data directories that take no more writes, and why. */
@@ -149,7 +153,8 @@ export const openChunks = async (
   const uploads = new Set<string>();
   answerOver(rpc)('uploads', async ({ users }) => ({ underWay: users.map((user) => uploads.has(user)) }));
   const isOff = (host: HostId): boolean => world.isOff?.(host) ?? false;
-  const keepers = { ...parts, rpc, keyValue, orphanThrottle, judges, uploads, isOff };
+  const reads = openReads({ rpc, members, log });
+  const keepers = { ...parts, rpc, formats, reads, keyValue, orphanThrottle, judges, uploads, isOff };
   const outside = openOutside(
     { log, stopping: stopping.signal },
     ({ isStripe }): Keepers => (isStripe ? stripes : copies),
@@ -174,6 +179,9 @@ export const openChunks = async (
   const kinds = [copies, stripes];
   const scrub = openScrub({ ...parts, shelves: [files, fragments], store: sub(keyValue, 'chunk-scrub') });
   const tidying: Reconciler[] = [];
+  const isCompactionUrgent = (): boolean =>
+    kinds.some(({ collection }) => collection.isOrdered()) ||
+    hostsAt(members, 'nearlyFull').some(({ hostId }) => hostId === ring.self);
 
   const content = contentStore({
     runtime,
@@ -182,6 +190,7 @@ export const openChunks = async (
     copies,
     stripes,
     ...{ judges, uploads },
+    reads,
     codes: () => wideEnough(ring),
     rekeep: rekeep({ copies, stripes, buffers, throttle: rekeeping }),
   });
@@ -224,6 +233,10 @@ export const openChunks = async (
         },
         usedBytes: space.copies.usedBytes + space.stripes.usedBytes,
         freeBytes: space.copies.freeBytes,
+        bytesToFree:
+          sumOf(kinds, ({ collection }) => collection.waitingBytes()) +
+          files.compactableBytes() +
+          fragments.compactableBytes(),
         repairedBytes: sumOf(kinds, ({ repair }) => repair.repairedBytes),
         crowded: striped
           .codes()
@@ -244,6 +257,7 @@ export const openChunks = async (
     run(what) {
       if (what === 'scrub') return scrub.run();
       for (const kind of kinds) kind.repairNow();
+      for (const { collection } of kinds) collection.run();
       classes.run();
     },
     configure(upkeep) {
@@ -254,7 +268,7 @@ export const openChunks = async (
       for (const kind of kinds) kind.start();
       classes.start();
       scrub.start(settings.firstTurnMs ?? limits.firstTurnMs);
-      tidying.push(...startTidying(parts.runtime, [files, fragments], pace));
+      tidying.push(...startTidying(parts.runtime, [files, fragments], pace, isCompactionUrgent));
     },
     async stop() {
       stopping.abort();

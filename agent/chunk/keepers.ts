@@ -5,25 +5,21 @@
 
 import type { ChunkId, HostId } from '../../proto/ids.ts';
 import { mapLimit } from '../base/map-limit.ts';
-import type { Members } from '../membership/port.ts';
-import type { Rpc } from '../peer/port.ts';
-import type { Ring } from '../ring/port.ts';
-import type { Log, Runtime } from '../runtime/ports.ts';
 import { type Reconciler, startReconciler } from '../runtime/reconciler.ts';
 import type { KeyValue } from '../store/key-value.ts';
 import { sub } from '../store/namespace.ts';
 import type { PutAs } from './class/placer.ts';
 import type { Census } from './disk/census.ts';
-import type { ChunkFiles } from './disk/chunk-files.ts';
-import { collector } from './gc/collect.ts';
-import { type Debts, debts as openDebts } from './gc/debt.ts';
-import { orphans } from './gc/orphans.ts';
+import {
+  type CollectedKind,
+  type Collection,
+  type CollectionParts,
+  openCollection,
+} from './gc/collection.ts';
+import type { Debts } from './gc/debt.ts';
 import type { References } from './gc/reference.ts';
 import * as limits from './limits.ts';
 import type { BufferPool } from './pacing/buffer-pool.ts';
-import type { Pace } from './pacing/pace.ts';
-import type { Throttle } from './pacing/throttle.ts';
-import type { Judges } from './port.ts';
 import { compareWith } from './repair/compare.ts';
 import { compareAsk } from './repair/compare-ask.ts';
 import { comparisons } from './repair/comparisons.ts';
@@ -33,18 +29,14 @@ import { chunkRescue } from './repair/rescue.ts';
 import { queueRetired } from './repair/retire.ts';
 import { type ChunkSyncer, chunkSyncer } from './repair/sync.ts';
 import { tells as openTells, type Tells } from './repair/tell.ts';
-import { type Ask, type AskedOf, askOver } from './replica/ask.ts';
+import { type Ask, askOver } from './replica/ask.ts';
 import type { GetChunk } from './replica/get-chunk.ts';
 import { putChunk as openPutChunk, type PutChunk } from './replica/put-chunk.ts';
 import { serveOwner } from './replica/serve-owner.ts';
 import type { Transfer } from './replica/transfer.ts';
 import type { ChunkSettings } from './settings.ts';
 
-export interface Kind {
-  /** Its messages, and its keys in the store, begin with that. */
-  readonly name: AskedOf;
-  readonly ring: Ring;
-  readonly files: ChunkFiles;
+export interface Kind extends CollectedKind {
   /** For a kind whose uploads choose a class of disk. */
   readonly putAs?: PutAs;
   readonly census: Census;
@@ -54,7 +46,6 @@ export interface Kind {
   gaps?(): AsyncIterable<ChunkId>;
   /** Hosts whose shares together are a good copy. Default 1. */
   needed?(id: ChunkId): number;
-  readonly references: References;
   /** Brings a host its share of the bytes. */
   readonly transfer: Pick<Transfer, 'send'>;
   /** What of it a host should hold, where that changes with the layout. */
@@ -83,7 +74,7 @@ export interface Keepers {
   readonly tells: Pick<Tells, 'count'>;
   readonly repair: Repair;
   readonly syncer: ChunkSyncer;
-  collectNow(id: ChunkId): Promise<void>;
+  readonly collection: Collection;
   /** Compares and repairs now, also what rests. */
   repairNow(): void;
   start(): void;
@@ -94,18 +85,8 @@ export interface Keepers {
 export type Kept = Pick<Keepers, 'put' | 'get' | 'references' | 'debts'>;
 
 export const openKeepers = (
-  world: {
-    readonly runtime: Runtime;
-    readonly log: Log;
-    readonly rpc: Rpc;
-    readonly members: Members;
-    readonly keyValue: KeyValue;
+  world: CollectionParts & {
     readonly buffers: BufferPool;
-    readonly pace: Pace;
-    readonly orphanThrottle: Throttle;
-    readonly judges: Judges;
-    readonly uploads: ReadonlySet<string>;
-    isOff(host: HostId): boolean;
     /** What the kind's files take, for estimates. */
     held(): { readonly usedBytes: number };
   },
@@ -113,7 +94,9 @@ export const openKeepers = (
   settings: ChunkSettings,
 ): Keepers => {
   const { runtime, log, rpc, members, buffers, pace } = world;
-  const { name, ring, files, references } = kind;
+  const { name, ring, files } = kind;
+  const collection = openCollection(world, kind, settings);
+  const { references, debts } = collection;
   const parts = { runtime: { ...runtime, log }, log, ring, members, clock: runtime.clock, files, references };
   const storeOf = (what: string): KeyValue => sub(world.keyValue, `${name}-${what}`);
   const loops: Record<string, Reconciler> = {};
@@ -123,27 +106,12 @@ export const openKeepers = (
   const ask = askOver(rpc, name);
   const queue = repairQueue({ store: storeOf('repair'), runtime });
   const tells = openTells({ ...parts, store: storeOf('tell'), ask });
-  const debts = openDebts({ ...parts, judges: world.judges, store: storeOf('debt') }, settings);
   const compare = compareWith({
     ask: compareAsk(rpc, members, name),
     digest: kind.shareDigest ?? kind.census.digest,
     files,
     ring,
   });
-  const collect = collector(
-    { ...parts, pace },
-    {
-      graceMs: settings.collectGraceMs ?? limits.collectGraceMsDefault,
-      everyMs: settings.collectEveryMs ?? limits.collectEveryMs,
-    },
-  );
-
-  const ageMs = settings.claimAgeMs ?? limits.claimAgeMs;
-  const { judges, uploads, isOff } = world;
-  const unnamed = orphans(
-    { ...parts, self: ring.self, ask: askOver(rpc), judges, uploads, isOff, throttle: world.orphanThrottle },
-    { ageMs },
-  );
 
   const enqueue = (ids: readonly ChunkId[], why: RepairCause): Promise<void> =>
     queue.add(ids, why).then(() => loops.repair?.poke());
@@ -246,13 +214,14 @@ export const openKeepers = (
     periodMs: number,
     firstAfterMs: number,
     reconcile: (signal: AbortSignal) => Promise<unknown>,
-  ): void => {
+  ): Reconciler => {
     // Most of these periods are long already, and repair must not fall behind.
     const times = { periodMs, firstAfterMs, backoffPeriodsMax: 1 };
     loops[what] = startReconciler(
       { runtime: parts.runtime, reconcile },
       { name: `${name} ${what}`, ...times },
     );
+    return loops[what];
   };
 
   return {
@@ -263,7 +232,7 @@ export const openKeepers = (
       anywhere: (...given) => pace.foreground(get.anywhere(...given)),
       part: (...given) => pace.foreground(get.part(...given)),
     },
-    collectNow: collect.collectNow,
+    collection,
     repairNow() {
       queue.wake();
       loops.repair?.poke();
@@ -271,18 +240,12 @@ export const openKeepers = (
     },
     start() {
       const { firstTurnMs = limits.firstTurnMs } = settings;
-      const grace = settings.collectGraceMs ?? limits.collectGraceMsDefault;
       keep('repair', limits.repairEveryMs, 0, async (signal) => {
         await tells.deliver(signal);
         await repair.work(signal);
       });
-      keep('orphans', settings.orphansEveryMs ?? limits.orphansEveryMs, ageMs, unnamed.walk);
-      keep('orphans settled', Math.min(ageMs, limits.settleOrphansEveryMs), ageMs, unnamed.settle);
-      keep('debts', limits.settleDebtsEveryMs, firstTurnMs, debts.settle);
       keep('compare', compareEveryMs, firstTurnMs, owners.turn);
-      keep('collect', settings.collectEveryMs ?? limits.collectEveryMs, grace, collect.walk);
-      keep('spare references', settings.collectEveryMs ?? limits.collectEveryMs, grace, references.moveHome);
-      keep('sweep', grace, grace, collect.sweep);
+      collection.start(keep);
       keep('strays', limits.collectEveryMs, firstTurnMs, async (signal) => {
         const { kept } = await kind.dropStrays({ ask, tells }, signal);
         // Their owners are fetching them: look again soon.

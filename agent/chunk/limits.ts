@@ -187,20 +187,38 @@ export const repairRestMsMax = 10 * minuteMs;
 /** The repair loop looks at least this often, besides when it is poked. */
 export const repairEveryMs = 5 * secondMs;
 
-/** A chunk without a reference is deleted after it was seen so for this long by this process. */
+/** A chunk without a reference is deleted after it was seen so for this long, in the agent's running time. */
 export const collectGraceMsDefault = hourMs;
+/** The same under pressure or on command. It covers the time from reading a row to opening its content. */
+export const shortGraceMs = 30 * secondMs;
+/** An operator's command also covers the garbage of this long after it: disks and images release theirs in the background. */
+export const urgentForMs = 5 * minuteMs;
+/** The collector looks for garbage that is due this often. */
+export const sweepEveryMs = 10 * secondMs;
+/** Owners are told of released chunks this often. */
+export const noticesEveryMs = 5 * secondMs;
+/** Released chunks whose notices are not on disk yet. A crash leaves these to the walk. */
+export const noticesInFlightMax = 128;
+/** With this many notices waiting, none is added for a host that is down: about 30 MB. */
+export const noticesForAbsentMax = 250_000;
+/** From the start to the first walk. The other hosts are back by then if all have restarted. */
+export const firstWalkMs = minuteMs;
+/** Under pressure a search for garbage is repeated after this rest, so it takes a twentieth of the time at most. */
+export const pressureRestMs = (searchMs: number): number => Math.max(2 * minuteMs, 20 * searchMs);
 /** A walk over all local chunks for collection starts this long after the last one ended. */
 export const collectEveryMs = hourMs;
 /** Chunks of other owners that could not be dropped yet are looked at again. */
 export const strayEveryMs = minuteMs;
 /** Chunks that an owner reads over for one question before a stray is dropped: 64 MiB within `askTimeoutMs`. */
 export const strayVerifyMax = 16;
-/** Reference reads of the collector at once. Each asks a quorum. */
-export const collectInFlightMax = 4;
+/** Reference reads of a routine walk at once. Each asks a quorum. */
+export const walkInFlightMax = 4;
+/** Chunks that are checked and deleted at once, so that they share messages and syncs. */
+export const collectInFlightMax = 128;
 /** The pause after a walk of the collector is at least this many times its length. */
 export const collectRestTimes = 4;
-/** Unreferenced chunks remembered by the collector; a walk that finds more goes on when these are deleted. */
-export const collectCandidatesMax = 100_000;
+/** Garbage that is remembered while the local store is full. A later walk finds the rest. */
+export const garbageInMemoryMax = 100_000;
 
 /** The scrub stores its place this often: what it reads again after a crash. */
 export const scrubStoreEveryMs = 10 * secondMs;
@@ -226,6 +244,8 @@ export const settleDebtsEveryMs = 15 * secondMs;
 export const orphansEveryMs = 24 * hourMs;
 /** References looked at, each two or three reads of a quorum: a million in a day and a half, for a hundredth of a core. */
 export const orphansPerSecondDefault = 8;
+/** On an operator's command the walk is this many times faster. */
+export const urgentOrphansTimes = 64;
 /** References that no row seems to stand for, in memory; what is beyond waits for the next walk. */
 export const orphanCandidatesMax = 10_000;
 /** ... and they are judged this often. */

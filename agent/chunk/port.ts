@@ -106,6 +106,8 @@ export interface ContentStore {
    * again then. Throws DAMAGED when no good copy of a chunk is left.
    */
   read(content: Content, options?: ReadOptions): AsyncIterable<Uint8Array>;
+  /** Until it is disposed of, all released content gets its whole grace period, as if it were being read. */
+  holdReleased(): Disposable;
   /**
    * The same bytes as new content of that code would be kept (undefined: copies), for another user; `content` stays as it is. In
    * the background: throttled. Durable when it resolves; throws what `read` and `write` throw, and leaves nothing then.

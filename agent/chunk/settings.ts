@@ -12,6 +12,8 @@ export interface ChunkSettings {
   space?(path: string): Promise<Space>;
   /** How long a chunk stands without a reference. Default `collectGraceMsDefault`. */
   readonly collectGraceMs?: number;
+  /** The same under pressure or on command. Default `shortGraceMs`. */
+  readonly shortGraceMs?: number;
   /** How old a life is when it asks what became of uploads of the last one. Default `claimAgeMs`. */
   readonly claimAgeMs?: number;
   /** From the start to the first scrub and comparison. Default `firstTurnMs`. */

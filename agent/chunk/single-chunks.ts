@@ -24,7 +24,7 @@ export const singleChunks = ({
 }): SingleChunks => {
   const ask = askOver(rpc);
   answerOver(rpc)('collect', async ({ ids }) => {
-    for (const id of ids) await copies.collectNow(id);
+    for (const id of ids) await copies.collection.collectNow(id);
     return null;
   });
   const placement = openPlacement(ring, members);
@@ -80,7 +80,7 @@ export const singleChunks = ({
       }
     },
     collect(id) {
-      // An owner that misses this finds the chunk on its next walk.
+      // An owner that misses this collects the chunk after its grace period.
       for (const host of ring.owners(ring.partitionOf(id)))
         ask(host, 'collect', { ids: [id] }).catch(() => {});
     },

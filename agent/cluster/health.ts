@@ -248,5 +248,6 @@ export const healthOf = async (
       queued: known(states).reduce((sum, state) => sum + state.chunksQueued + state.rowsToHeal, 0),
       damaged: known(states).reduce((sum, state) => sum + state.chunksDamaged, 0),
     },
+    bytesToFree: known(states).reduce((sum, { bytesToFree = 0 }) => sum + bytesToFree, 0),
   };
 };

@@ -19,6 +19,8 @@ export interface HostState {
   /** Chunks that it must fetch, or that others must get from it. */
   readonly chunksQueued: number;
   readonly chunksDamaged: number;
+  /** Deleted data that still takes space. Older agents send none. */
+  readonly bytesToFree?: number;
   readonly layoutNewest: number;
   /** What the newest layout gives it and has not come yet; null: nothing, or not known. */
   readonly moving: Moving | null;
@@ -105,6 +107,7 @@ const isState = (value: unknown): value is HostState =>
   hasNumbers(value.held, ['rows', 'bytes']) &&
   isTexts(value.directoriesRetired) &&
   (value.rowsDamaged === undefined || Number.isFinite(value.rowsDamaged)) &&
+  (value.bytesToFree === undefined || Number.isFinite(value.bytesToFree)) &&
   (value.servers === undefined || Number.isFinite(value.servers)) &&
   (value.disksFull === undefined || isTexts(value.disksFull)) &&
   (value.codesCrowded === undefined || isTexts(value.codesCrowded)) &&

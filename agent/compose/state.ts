@@ -34,6 +34,7 @@ export const stateOf =
       isVoter: ring.isVoter,
       chunksQueued: chunk.queued - chunk.damaged,
       chunksDamaged: chunk.damaged,
+      bytesToFree: chunk.bytesToFree,
       layoutNewest: ring.newest,
       moving: ring.moving(),
       held: ring.held(),

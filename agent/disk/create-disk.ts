@@ -81,6 +81,7 @@ const shareImage = async (
   await mapLimit(chunks.values(), referencesInFlightMax, (chunk) =>
     inventory.share(disk, { ...chunk, version: disk.version }),
   );
+  await image.confirm?.();
   return { map: null, base: { format: image.format, manifest, sizeBytes } };
 };
 

@@ -24,6 +24,8 @@ export interface SnapshotRef {
 export interface ImageSource {
   readonly format: 'raw' | 'qcow2';
   readonly content: Content;
+  /** Called once the disk has its references. Throws if the image is gone, because its chunks may be too. */
+  confirm?(): Promise<unknown>;
 }
 
 export interface NewDisk {

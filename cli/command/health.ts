@@ -4,16 +4,19 @@ import type { Command } from 'commander';
 import { hasCode } from '../../proto/error.ts';
 import { findingsIn } from '../../proto/finding.ts';
 import type { Health } from '../../proto/rest/cluster/upkeep.ts';
-import { type Format, printOne } from '../output.ts';
+import { bytes, type Format, printOne } from '../output.ts';
 import { online, settingsOf } from './options.ts';
 import { type Wait, waitOption, waitUntil } from './wait.ts';
 
-const healthText = ({ status, hosts, layout, findings, advice = [] }: Health): string => {
+const healthText = ({ status, hosts, layout, findings, advice = [], bytesToFree }: Health): string => {
   const state = `${layout.settled ? 'settled' : 'settling'}${layout.paused ? ', paused' : ''}`;
   const summary = `${status}: ${hosts.alive} of ${hosts.total} hosts alive, layout ${layout.newest} ${state}`;
-  return [summary, ...findings, ...advice.map(({ text, nextStep }) => `Advice: ${text}. ${nextStep}`)].join(
-    '\n  ',
-  );
+  const waiting = bytesToFree ? `, ${bytes(bytesToFree)} of deleted data to free` : '';
+  return [
+    summary + waiting,
+    ...findings,
+    ...advice.map(({ text, nextStep }) => `Advice: ${text}. ${nextStep}`),
+  ].join('\n  ');
 };
 
 const printHealth = (format: Format, health: Health): void => {

@@ -81,7 +81,11 @@ const repairDisk = async (
 
 export const repairCommands = (program: Command): void => {
   const nouns = [
-    { name: 'repair', about: 'restore missing and damaged replicas', show: showRepair },
+    {
+      name: 'repair',
+      about: 'restore missing and damaged replicas, and free deleted data',
+      show: showRepair,
+    },
     { name: 'scrub', about: 'verify the checksums of all stored chunks', show: showScrub },
   ] as const;
   for (const { name, about, show } of nouns) {

@@ -56,6 +56,12 @@ const UploadsAnswer = Type.Object({ underWay: Type.Array(Type.Boolean()) });
 /** Their last user may have gone: the receiver deletes those that nobody refers to, without the grace period. */
 const CollectRequest = Type.Object({ ids: Ids });
 
+/** Their last user has gone: their grace period begins on the receiver. */
+const ReleasedRequest = Type.Object({ ids: Ids });
+
+/** Which of these chunks do reads on the receiver need? Question and answer name each by 32 bits of its id. */
+const Reading = Type.Object({ tags: Type.Array(Type.Integer({ minimum: 0 }), { maxItems: 1024 }) });
+
 /** As `chunk.have` of whole copies, as `stripe.have` of the receiver's share of a stripe, and so on. */
 export const chunkMethods = {
   have: { request: HaveRequest, answer: HaveAnswer },
@@ -65,6 +71,8 @@ export const chunkMethods = {
   list: { request: ListRequest, answer: ListAnswer },
   uploads: { request: UploadsRequest, answer: UploadsAnswer },
   collect: { request: CollectRequest, answer: Type.Null() },
+  released: { request: ReleasedRequest, answer: Type.Null() },
+  reading: { request: Reading, answer: Reading },
 } as const;
 
 const validators = new WeakMap<TSchema, Validator>();

@@ -23,6 +23,8 @@ const fileSystems = {
   // Without a long commit interval, ext4's own timer would cover for a missing fsync.
   ext4: { format: ['-m', '0'], mount: 'loop,commit=300,noinit_itable' },
   xfs: { format: [], mount: 'loop' },
+  // Its power cannot be cut: it has no shutdown ioctl.
+  btrfs: { format: [], mount: 'loop' },
 };
 export type FileSystem = keyof typeof fileSystems;
 

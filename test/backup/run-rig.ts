@@ -231,6 +231,7 @@ export const openRig = async (t, { hosts: hostCount = 1, target: settings = {} }
       gossip: { publish() {}, subscribe() {} },
       journal: { append: (event) => world.journal.push(event) },
       http: { serve: ({ name }, handler) => handle(name, handler) },
+      holdReleased: () => new DisposableStack(),
       judgeBy: (_kind, judge) => Object.assign(world, { judge }),
     });
     runs.start();

@@ -16,6 +16,7 @@ import { systemRuntime } from '../../agent/runtime/system/runtime.ts';
 import type { KeyValue } from '../../agent/store/key-value.ts';
 import { memoryKeyValue } from '../../agent/store/memory-key-value.ts';
 import { ShoalError } from '../../proto/error.ts';
+import { newestFormat } from '../../proto/format.ts';
 import type { ChunkId, HostId } from '../../proto/ids.ts';
 import { steadyClock, steadyTimers } from '../fake/steady-time.ts';
 import { type SharedTables, sharedTables } from './shared-tables.ts';
@@ -63,6 +64,9 @@ export interface TestCluster extends AsyncDisposable {
   /** What a line does to the body of an answer. */
   bulkBody: (from: HostId, body: Uint8Array) => Uint8Array;
   bulkCount: number;
+  /** All hosts report that their storage is full. */
+  isFull: boolean;
+  format: number;
   /** `FROM METHOD TO` of each request. */
   readonly rpcLog: string[];
   /** The same of those that were answered. */
@@ -189,7 +193,14 @@ export const startCluster = async (
   };
   const membersOf = (self: HostId): Members => ({
     self,
-    list: () => ids.map((hostId) => ({ hostId, name: hostId, state: 'alive', incarnation: 1 })),
+    list: () =>
+      ids.map((hostId) => ({
+        hostId,
+        name: hostId,
+        state: 'alive',
+        incarnation: 1,
+        ...(cluster.isFull && { card: { capacityBytes: 1 }, vitals: { storageFreeBytes: 0 } }),
+      })),
     get: () => undefined,
     isReachable: (host) => !down.has(host),
     onChange(listener) {
@@ -217,6 +228,7 @@ export const startCluster = async (
           },
         },
         keyValue: store,
+        formats: { level: () => cluster.format },
         async openFiles(world, settings) {
           const files = await openChunkFiles(world, settings);
           shelves.set(`${id} ${settings.shelf?.name}`, files);
@@ -251,6 +263,8 @@ export const startCluster = async (
     bulkHook: async () => {},
     bulkBody: (_from, body) => body,
     bulkCount: 0,
+    isFull: false,
+    format: newestFormat,
     rpcLog: [],
     answerLog: [],
     layoutAt: new Map(),

@@ -180,3 +180,13 @@ scripted('write: content that was loaded while a writer came and went is not com
   await t.throwsAsync(loaded, { code: 'CONTENDED' });
   t.deepEqual(await (await s.a.attach(3)).read(1), [2]);
 });
+
+scripted(
+  'create: no disk is made of an image that was deleted before the disk had its references',
+  async (t, s) => {
+    const content = { kind: 'inline', bytes: Buffer.alloc(512, 1) };
+    const image = { format: 'raw', content, confirm: () => Promise.reject(new Error('deleted')) };
+    await t.throwsAsync(s.b.disks.create({ ...clone, source: { image } }), { message: 'deleted' });
+    t.is(await s.b.disks.get('clone'), undefined);
+  },
+);

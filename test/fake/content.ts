@@ -118,6 +118,7 @@ export const fakeContent = (): ContentStore & {
     claim: async () => {},
     keep: async () => {},
     end: () => {},
+    holdReleased: () => new DisposableStack(),
     judgeBy: () => {},
     release: async (content, user) => use(content, user, false),
     async retain(content, user, _claim, diskClass = 'hdd') {

@@ -78,7 +78,7 @@ export const simContainerFiles = (host: Host, shelf: string): ContainerFiles => 
     sizeOf: async (container) => sizes.get(container),
     sync: () => flush(host),
     punch: async (container, at, length) => punch(container, at, length),
-    canPunch: true,
+    holesFreeSpace: true,
     async remove(container) {
       disk.write(pathOf(container), undefined);
       punch(container, 0, sizes.get(container) ?? 0);

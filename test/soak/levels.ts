@@ -35,7 +35,7 @@ export const gauges: Record<string, Gauge> = {
     title: 'Chunks on disk',
     unit: 'MiB',
     slack: 8,
-    hint: 'An agent frees deleted chunks only after it has run for over an hour.',
+    hint: 'Collection was ordered, and orphaned references have had their time.',
   },
   // The store's file does not shrink, and the journal is kept for 90 days.
   disk: { title: 'Other disk use', unit: 'MiB', warmUpMs: 0, slack: 64 },

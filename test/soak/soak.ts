@@ -1,5 +1,6 @@
 /** The soak's plan: rounds of the chaos rig on one cluster. Then everything is deleted, and the levels are judged. */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { claimAgeMs } from '../../agent/chunk/limits.ts';
 import { hourMs, MiB, minuteMs } from '../../proto/units.ts';
 import { checkActivity } from '../chaos/check.ts';
 import type { Rig } from '../chaos/rig.ts';
@@ -30,11 +31,15 @@ const restartShare = 1 / 3;
 /** The first one sets the levels. */
 const roundsMin = 2;
 const faultsMsMax = 8 * minuteMs;
-/** For all rounds together, because a host may free none of it during the run. */
+/** For all rounds together. */
 const objectBytesMax = 2_000 * MiB;
 const restMs = 15_000;
 /** How often the empty cloud is sampled before a level counts as too high. */
 const lastSamplesMax = 8;
+/** The chunks of uploads and deletions that a fault cut short wait for the orphan scan. */
+const orphansMs = 2 * claimAgeMs + 5 * minuteMs;
+
+const freeSpace = (rig: Rig) => rig.check('freeing space', () => rig.api.call('POST', '/cluster/v1/repair'));
 
 const deleteEverything = async ({ api }: Rig): Promise<void> => {
   const neutron = '/network/v2.0';
@@ -102,6 +107,7 @@ export const runSoak = async (rig: Rig, result: Result, save: () => void): Promi
     addCounts(result.faults, round.faults);
     say(`Checked ${[...round.acknowledged].map(([name, count]) => `${count} ${name}`).join(', ')}`);
     await round.clear();
+    await freeSpace(rig);
     await sleep(restMs, undefined, { signal });
     await sampler.take('rest');
   }
@@ -110,10 +116,14 @@ export const runSoak = async (rig: Rig, result: Result, save: () => void): Promi
   say('Deleting everything');
   await rig.check('deleting everything', () => deleteEverything(rig));
   await sampler.stop();
-  for (let count = 0; count < lastSamplesMax; count++) {
+  const endMs = history.nowMs() + orphansMs;
+  for (let count = 1; history.nowMs() < endMs; count++) {
+    await freeSpace(rig);
     await sleep(restMs, undefined, { signal });
     await sampler.take('empty');
-    if (judgeLevels(result.samples).every(({ verdict }) => verdict !== 'too high')) break;
+    const high = judgeLevels(result.samples).filter(({ verdict }) => verdict === 'too high');
+    const mayBeOrphans = high.some(({ name }) => name === 'chunks' || name === 'rows');
+    if (high.length === 0 || (count >= lastSamplesMax && !mayBeOrphans)) break;
   }
   result.levels = judgeLevels(result.samples);
 };

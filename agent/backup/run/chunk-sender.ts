@@ -14,7 +14,7 @@ const readsMax = { large: 2, small: 32 };
 const smallBytesMax = 256 * KiB;
 
 export interface ChunkSource {
-  readonly content: Pick<ContentStore, 'read' | 'retain' | 'release'>;
+  readonly content: Pick<ContentStore, 'read' | 'retain' | 'release' | 'holdReleased'>;
   readonly single: Pick<SingleChunks, 'read'>;
 }
 

@@ -83,6 +83,8 @@ export const sendRows = async (
 ): Promise<UnitResult> => {
   let lostBefore: ReadonlySet<string> = new Set();
   for (let pass = 1; ; pass++) {
+    // Urgent collection could otherwise overtake every pass over a busy bucket.
+    using _held = pass > 1 ? parts.chunks.content.holdReleased() : undefined;
     const sending = newSending();
     const { result, lostIds } = await sendOnce(parts, sending, scope, hold);
     if (pass === passesMax || [...lostIds].every((id) => lostBefore.has(id))) return result;

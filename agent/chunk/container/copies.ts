@@ -125,7 +125,8 @@ export const openCopies = async ({
     async drop(name, copy) {
       const { directory } = copy.home;
       // The block of its header remains.
-      const punched = isAligned(copy.length) && directory.containers.canPunch ? copy.length - blockBytes : 0;
+      const punched =
+        isAligned(copy.length) && directory.containers.holesFreeSpace ? copy.length - blockBytes : 0;
       const forget = (): Promise<void> => index.transact((writer) => writer.set(name, undefined, punched));
       try {
         await forget();

@@ -9,6 +9,7 @@ export const startTidying = (
   runtime: Pick<Runtime, 'timers' | 'log'>,
   shelves: readonly ChunkFiles[],
   pace: Pace,
+  isUrgent: () => boolean,
 ): Reconciler[] =>
   (shelves[0]?.directories ?? []).map(({ path }) => {
     const reconcile = async (signal: AbortSignal): Promise<number | undefined> => {
@@ -22,7 +23,8 @@ export const startTidying = (
       };
       let hasMore = false;
       try {
-        for (const files of shelves) if (await files.tidy(path, signal, nextPiece)) hasMore = true;
+        for (const files of shelves)
+          if (await files.tidy(path, signal, nextPiece, isUrgent())) hasMore = true;
       } finally {
         leave();
       }

@@ -130,24 +130,39 @@ const compactWithLeastRoom = async (
 const isWorthCompacting = ({ chunks, bytes, deadBytes }: Usage, isOpen: boolean, isTight: boolean): boolean =>
   chunks === 0 || (deadBytes > (isTight ? bytes / 16 : bytes) && (!isOpen || deadBytes >= deadBytesMin));
 
+/**
+ * Earlier releases counted a punched record as freed on every file system. What a container has beyond its live records,
+ * with a block each for header and padding, shows those too.
+ */
+const withPunchedBytes = (usage: Usage): Usage => ({
+  ...usage,
+  deadBytes: Math.max(usage.deadBytes, usage.end - usage.bytes - 2 * blockBytes * usage.chunks),
+});
+
+/** The containers of all directories that are worth compacting. */
+function* dueContainers({ index, copies }: TidyParts, isTight: boolean): Generator<[string, Usage, Home]> {
+  for (const [container, counted] of index.usages) {
+    const home = copies.homeOf.get(container);
+    if (!home || container === home.singles || home.directory.retired !== undefined) continue;
+    const usage = home.directory.containers.holesFreeSpace ? counted : withPunchedBytes(counted);
+    if (isWorthCompacting(usage, home.appender.isOpen(container), isTight)) yield [container, usage, home];
+  }
+}
+
+export const compactableBytes = (parts: TidyParts): number =>
+  dueContainers(parts, true).reduce((sum, [, { deadBytes }]) => sum + deadBytes, 0);
+
 /** The emptiest first: they need the least room. One that fails does not keep the others waiting. */
 export const compactHome = async (
   parts: TidyParts,
   home: Home,
   signal: AbortSignal,
   pace: Pace,
+  isUrgent: boolean,
 ): Promise<void> => {
-  const { index, copies, log } = parts;
-  const isTight = (await home.directory.freeBytes()) < tightFreeBytes;
-  const due: [string, Usage][] = [];
-  for (const [container, usage] of index.usages)
-    if (
-      (usage.chunks === 0 || usage.deadBytes > 0) &&
-      container !== home.singles &&
-      copies.homeOf.get(container) === home &&
-      isWorthCompacting(usage, home.appender.isOpen(container), isTight)
-    )
-      due.push([container, usage]);
+  const { log } = parts;
+  const isTight = isUrgent || (await home.directory.freeBytes()) < tightFreeBytes;
+  const due = [...dueContainers(parts, isTight).filter(([, , own]) => own === home)];
   for (const [container] of due.sort(([, a], [, b]) => a.bytes - b.bytes)) {
     signal.throwIfAborted();
     if (!home.appender.close(container)) continue;

@@ -2,13 +2,14 @@
 import { hasCode } from '../../../proto/error.ts';
 import { WholeBytes } from '../../base/whole-bytes.ts';
 import type { Log, Runtime } from '../../runtime/ports.ts';
+import { type OpenReads, tagsOf } from '../gc/open-reads.ts';
 import type { Kept } from '../keepers.ts';
 import { readChunksMax, readChunksProven, readCutsInFlightMax } from '../limits.ts';
 import type { BufferPool } from '../pacing/buffer-pool.ts';
 import { gate } from '../pacing/gate.ts';
 import { type ContentStore, contentLength, type Judge, type Piece } from '../port.ts';
 import { chunkReader } from '../read/chunk-reader.ts';
-import { isPlain, type Part, partsOf, unsealed } from '../read/part.ts';
+import { isPlain, type Part, partsOf, touchedBy, unsealed } from '../read/part.ts';
 import { sharedChunks } from '../read/shared-chunks.ts';
 import { abortReason } from './cut.ts';
 import { unpack } from './pack.ts';
@@ -26,6 +27,7 @@ export const contentStore = ({
   rekeep,
   judges,
   uploads,
+  reads,
 }: {
   readonly runtime: Pick<Runtime, 'clock' | 'timers'>;
   readonly log: Log;
@@ -37,6 +39,7 @@ export const contentStore = ({
   readonly judges: Map<string, Judge>;
   /** Users with a claim, from their first reference until their caller says what became of it. */
   readonly uploads: Set<string>;
+  readonly reads: OpenReads;
 }): ContentStore => {
   const kinds = [copies, stripes];
   const keptAs = ({ isStripe }: Pick<Piece, 'isStripe'>): Kept => (isStripe ? stripes : copies);
@@ -84,9 +87,13 @@ export const contentStore = ({
       slice: async (part, at, into, signal) => isPlain(part) && copies.get.part(part.id, at, into, signal),
     },
   );
-  async function* readParts(parts: Iterator<Part, void>, signal?: AbortSignal) {
+  async function* readParts(parts: Iterator<Part, void>, tags: Uint32Array, signal?: AbortSignal) {
+    using held = reads.hold(tags);
     const stop = new AbortController();
-    const abort = (): void => stop.abort(signal?.reason);
+    const abort = (): void => {
+      held[Symbol.dispose]();
+      stop.abort(signal?.reason);
+    };
     if (signal?.aborted) abort();
     signal?.addEventListener('abort', abort, { once: true });
     try {
@@ -139,7 +146,12 @@ export const contentStore = ({
     read: (content, { start = 0, end = contentLength(content), vault, signal } = {}) =>
       content.kind === 'inline'
         ? new WholeBytes(() => unsealed(content, content.bytes, vault).subarray(start, end))
-        : readParts(partsOf(content.chunks, start, end, vault), signal),
+        : readParts(
+            partsOf(content.chunks, start, end, vault),
+            tagsOf(touchedBy(content.chunks, start, end).touched),
+            signal,
+          ),
+    holdReleased: () => reads.hold('all'),
     async claim(user, claim) {
       for (const { debts } of kinds) await debts.claim(user, claim);
     },

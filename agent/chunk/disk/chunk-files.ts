@@ -18,7 +18,7 @@ import { isSameLocation, openChunkIndex } from '../container/chunk-index.ts';
 import { type Copy, containerFormat, type Home, isSingle, openCopies } from '../container/copies.ts';
 import { inspectHome, verifyPacked } from '../container/inspect.ts';
 import { startRecovery } from '../container/recovery.ts';
-import { compactHome, moveSingles, type TidyParts } from '../container/tidy.ts';
+import { compactableBytes, compactHome, moveSingles, type TidyParts } from '../container/tidy.ts';
 import { chunkLockWaitersMax, recentlyGoodMax, recheckInFlightMax } from '../limits.ts';
 import { type BufferPool, bufferPool } from '../pacing/buffer-pool.ts';
 import { gate } from '../pacing/gate.ts';
@@ -262,14 +262,15 @@ export const openChunkFiles = async (
       if (home) yield* inspectHome(parts, home, after);
     },
     audit: (signal) => recovery.done().then(() => auditIndex(parts, signal)),
-    async tidy(path, signal, pace) {
+    async tidy(path, signal, pace, isUrgent = false) {
       const home = homeAt(path);
       if (!home || home.directory.isStalled || formats.level() < containerFormat) return false;
       await recovery.done();
-      await compactHome(parts, home, signal, pace);
+      await compactHome(parts, home, signal, pace, isUrgent);
       return moveSingles(parts, home, pace);
     },
     directories,
+    compactableBytes: () => compactableBytes(parts),
     onRetire,
     onPut: (listener) => void putListeners.push(listener),
     onDamage: (listener) => void damageListeners.push(listener),

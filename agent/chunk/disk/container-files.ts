@@ -7,6 +7,7 @@ import { trim } from 'fs-native-extensions';
 import { ShoalError } from '../../../proto/error.ts';
 import { copyBytes } from '../../base/bytes.ts';
 import { roundToBlocks } from '../container/batch.ts';
+import type { FileSystem } from '../container/file-systems.ts';
 import { blockBytes, directBytesMin } from '../limits.ts';
 import { type BufferPool, pageAligned, wholeBlocks } from '../pacing/buffer-pool.ts';
 import type { Disk } from './disk.ts';
@@ -31,8 +32,8 @@ export interface ContainerFiles {
   sync(container: string): Promise<void>;
   /** Gives whole blocks back to the file system. They then read as zeros. */
   punch(container: string, at: number, length: number): Promise<void>;
-  /** False once the file system has said that it cannot. */
-  readonly canPunch: boolean;
+  /** False if the file system cannot punch holes, or may keep their blocks. */
+  readonly holesFreeSpace: boolean;
   remove(container: string): Promise<void>;
 }
 
@@ -70,7 +71,7 @@ const writeAll = async (file: number, buffers: readonly Uint8Array[], from: numb
 /** A batch whose header and partial blocks need more than this goes through the page cache. */
 const scratchBytes = 256 * 1024;
 
-export const openContainerFiles = (disk: Disk, folder: string): ContainerFiles => {
+export const openContainerFiles = (disk: Disk, folder: string, fileSystem: FileSystem): ContainerFiles => {
   const { queue } = disk;
   const pathOf = (container: string): string => join(folder, container);
   const wasReadRecently = recentReads();
@@ -191,8 +192,8 @@ export const openContainerFiles = (disk: Disk, folder: string): ContainerFiles =
             throw disk.failure(`free space in ${pathOf(container)}`, 'deleting', thrown);
         });
     },
-    get canPunch() {
-      return canPunch;
+    get holesFreeSpace() {
+      return canPunch && fileSystem.holesFreeSpace;
     },
     async remove(container) {
       await queue

@@ -9,6 +9,7 @@ import { ShoalError } from '../../../proto/error.ts';
 import type { ChunkId } from '../../../proto/ids.ts';
 import { writeFileAtomic } from '../../base/atomic-file.ts';
 import { makeFolder } from '../../base/durable-path.ts';
+import { fileSystemOf } from '../container/file-systems.ts';
 import { freeSpaceAgeMs, quarantineFilesMax } from '../limits.ts';
 import { type ContainerFiles, openContainerFiles } from './container-files.ts';
 import { diskAt } from './disk.ts';
@@ -64,7 +65,7 @@ export const closedDirectory = (path: string, why: string): DataDirectory => {
     retire: () => {},
     isStalled: false,
     kind: 'folder',
-    containers: { ...files, sizeOf, append: refuse, sync: refuse, punch: refuse, canPunch: false },
+    containers: { ...files, sizeOf, append: refuse, sync: refuse, punch: refuse, holesFreeSpace: false },
     singles: { ...files, sizeOf, write: refuse, removeFolder: refuse, folders: [] },
     quarantine: async () => {},
     freeBytes: async () => 0,
@@ -127,7 +128,7 @@ export const openDataDirectory = async (
     get isStalled() {
       return disk.queue.isStalled;
     },
-    containers: openContainerFiles(disk, join(root, 'v2', shelf)),
+    containers: openContainerFiles(disk, join(root, 'v2', shelf), fileSystemOf(await statfs(root))),
     singles: await openSingleFiles(disk, shelf),
     quarantine: (id, bytes) => disk.queue.run(() => quarantineIn(quarantine, id, bytes)).catch(() => {}),
     freeBytes,

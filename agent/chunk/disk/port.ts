@@ -56,7 +56,9 @@ export interface ChunkFiles {
   /** Checks the digests and counts against the entries, and those against the single files, and corrects them. */
   audit(signal: AbortSignal): Promise<void>;
   /** Compacts a directory's containers and moves some of its single files. Resolves with whether more are left to move. */
-  tidy(directory: string, signal: AbortSignal, pace: Pace): Promise<boolean>;
+  tidy(directory: string, signal: AbortSignal, pace: Pace, isUrgent?: boolean): Promise<boolean>;
+  /** What an urgent `tidy` of all directories would free. That also takes containers that are mostly alive. */
+  compactableBytes(): number;
   readonly directories: readonly Pick<
     DataDirectory,
     'path' | 'retired' | 'retire' | 'kind' | 'isStalled' | 'freeBytes'

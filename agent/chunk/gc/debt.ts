@@ -13,6 +13,7 @@ import { ShoalError } from '../../../proto/error.ts';
 import type { ChunkId } from '../../../proto/ids.ts';
 import { concatBytes, fromHex, toHex } from '../../base/bytes.ts';
 import { mapLimit } from '../../base/map-limit.ts';
+import { agreedMs } from '../../runtime/deletion.ts';
 import type { Clock, Log } from '../../runtime/ports.ts';
 import type { KeyValue } from '../../store/key-value.ts';
 import { chunkIdOf } from '../chunk-name.ts';
@@ -117,7 +118,9 @@ export const debts = (
   /** One of this life is known to who made it, or may still be on its way. */
   const judge = async ({ user, claim, atMs }: Owed): Promise<void> => {
     if (atMs >= opened.wallMs || clock.monotonicMs() - opened.monotonicMs < ageMs) return;
-    const stands = await judges.get(claim.of)?.(claim, user, clock.wallMs() - ageMs);
+    const nowMs = agreedMs(clock);
+    if (nowMs === undefined) return;
+    const stands = await judges.get(claim.of)?.(claim, user, nowMs - ageMs);
     if (stands) await forgive(user);
     if (stands === false) await pay(user, true);
     if (stands === undefined) throw new ShoalError('BUSY', `It cannot be told yet whether ${user} is named`);

@@ -17,8 +17,9 @@
  */
 import type { ChunkId, HostId } from '../../../proto/ids.ts';
 import type { Members } from '../../membership/port.ts';
+import { agreedMs } from '../../runtime/deletion.ts';
 import type { Clock, Log } from '../../runtime/ports.ts';
-import { orphanCandidatesMax } from '../limits.ts';
+import { orphanCandidatesMax, urgentOrphansTimes } from '../limits.ts';
 import type { Throttle } from '../pacing/throttle.ts';
 import type { Claim, Judges } from '../port.ts';
 import type { Ask } from '../replica/ask.ts';
@@ -36,6 +37,8 @@ interface Candidate {
 export interface Orphans {
   /** Looks at the references that this host leads, also of chunks whose bytes never came. */
   walk(signal: AbortSignal): Promise<void>;
+  /** Speeds up the walk that is under way, or the next one. */
+  hurry(): void;
   /** Judges the candidates whose time has come. */
   settle(signal: AbortSignal): Promise<void>;
 }
@@ -71,6 +74,7 @@ export const orphans = (
   settings: { readonly ageMs: number },
 ): Orphans => {
   const candidates = new Map<string, Candidate>();
+  let isUrgent = false;
 
   const isOver = async (maker: HostId, user: string, signal: AbortSignal): Promise<boolean> => {
     if (maker === self) return !uploads.has(user);
@@ -98,7 +102,7 @@ export const orphans = (
 
   const lookAt = async (id: ChunkId, signal: AbortSignal): Promise<void> => {
     for await (const [user, reference] of references.of(id)) {
-      await throttle.take(1, signal);
+      await throttle.take(isUrgent ? 1 / urgentOrphansTimes : 1, signal);
       await look(id, user, reference, signal);
     }
   };
@@ -109,7 +113,9 @@ export const orphans = (
     const { id, user, claim, by } = candidate;
     // Once more: who seemed to be off the roster may be one that this host had not heard of yet.
     if (!(await isOver(by, user, signal))) return;
-    const stands = await judges.get(claim.of)?.(claim, user, clock.wallMs() - settings.ageMs);
+    const nowMs = agreedMs(clock);
+    if (nowMs === undefined) return;
+    const stands = await judges.get(claim.of)?.(claim, user, nowMs - settings.ageMs);
     if (stands === undefined) return;
     if (!stands) await references.remove([id], user);
     candidates.delete(key);
@@ -129,6 +135,10 @@ export const orphans = (
         if (signal.aborted) return;
         await tried(id, signal, lookAt(id, signal));
       }
+      isUrgent = false;
+    },
+    hurry() {
+      isUrgent = true;
     },
     async settle(signal) {
       for (const [key, { id }] of candidates) {

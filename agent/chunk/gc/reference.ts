@@ -84,6 +84,9 @@ export const references = ({
   const hasRows = async (table: Rows<Reference>, id: ChunkId): Promise<boolean> =>
     (await table.range(keyOf(id), { limit: 1 })).entries.length > 0;
 
+  /** `ID USER` of writes that timed out and may still land. A release before their end would not hold. */
+  const overdue = new Set<string>();
+
   /** Once more is the same. */
   const put = async (id: ChunkId, user: string, row: Reference, signal: AbortSignal): Promise<void> => {
     for (;;) {
@@ -117,6 +120,11 @@ export const references = ({
   const moveAll = (id: ChunkId, users: readonly string[]): Promise<unknown> =>
     mapLimit(users, referencesInFlightMax, (user) => move(keyOf(id), user));
   const remove = async (id: ChunkId, user: string): Promise<void> => {
+    if (overdue.has(`${id} ${user}`))
+      throw new ShoalError(
+        'QUORUM_MISSED',
+        `Cannot release chunk ${id} yet: its reference is still being written`,
+      );
     await requireHome(id);
     const users = await spareUsers(id);
     const others = users.filter((other) => other !== user);
@@ -133,7 +141,15 @@ export const references = ({
         using limit = deadline(`refer to chunk ${id}`, referenceTimeoutMs, undefined, timers.after);
         const late = Promise.withResolvers<never>();
         limit.signal.addEventListener('abort', () => late.reject(limit.signal.reason));
-        await Promise.race([put(id, user, { length, ...made }, limit.signal), late.promise]);
+        const writing = put(id, user, { length, ...made }, limit.signal);
+        try {
+          await Promise.race([writing, late.promise]);
+        } catch (thrown) {
+          const end = (): boolean => overdue.delete(`${id} ${user}`);
+          overdue.add(`${id} ${user}`);
+          writing.then(end, end);
+          throw thrown;
+        }
       });
     },
     async remove(ids, user) {

@@ -24,6 +24,23 @@ export const unsealed = (
   return vault.open({ iv, bytes });
 };
 
+/** The chunks of a range, and the offset of the first in its content. */
+export const touchedBy = (
+  chunks: readonly Piece[],
+  start: number,
+  end: number,
+): { readonly touched: Piece[]; readonly firstAt: number } => {
+  const touched: Piece[] = [];
+  let firstAt = 0;
+  let at = 0;
+  for (const piece of chunks) {
+    const isTouched = at < end && at + piece.length > start && start < end;
+    if (isTouched && touched.push(piece) === 1) firstAt = at;
+    at += piece.length;
+  }
+  return { touched, firstAt };
+};
+
 /**
  * The chunks that the range touches, and which bytes of each; made as they are asked for. Of `chunks` nothing is held meanwhile:
  * those of 5 GiB are 0.3 MB, and a thousand slow readers may have a list each.
@@ -34,14 +51,7 @@ export const partsOf = (
   end: number,
   vault?: Vault,
 ): Iterator<Part, void> => {
-  const touched: Piece[] = [];
-  let firstAt = 0;
-  let at = 0;
-  for (const piece of chunks) {
-    const isTouched = at < end && at + piece.length > start && start < end;
-    if (isTouched && touched.push(piece) === 1) firstAt = at;
-    at += piece.length;
-  }
+  const { touched, firstAt } = touchedBy(chunks, start, end);
   return partsFrom(packPieces(touched), firstAt, start, end, vault);
 };
 

@@ -1,6 +1,7 @@
 /**
  * What other owners missed, on disk until they were told: key host id and chunk id. An owner that is told looks
- * for itself and queues what it lacks, so all repair is pulled by the host that needs it.
+ * for itself and queues what it lacks, so all repair is pulled by the host that needs it. A second queue
+ * of the same form tells owners which chunks were released.
  */
 import type { ChunkId, HostId } from '../../../proto/ids.ts';
 import { concatBytes, fromHex, toHex } from '../../base/bytes.ts';
@@ -21,17 +22,20 @@ export interface Tells {
   readonly count: number;
 }
 
-export const tells = ({
-  store,
-  ask,
-  ring,
-  members,
-}: {
-  readonly store: KeyValue;
-  readonly ask: Ask;
-  readonly ring: Ring;
-  readonly members: Members;
-}): Tells => {
+export const tells = (
+  {
+    store,
+    ask,
+    ring,
+    members,
+  }: {
+    readonly store: KeyValue;
+    readonly ask: Ask;
+    readonly ring: Ring;
+    readonly members: Members;
+  },
+  method: 'check' | 'released' = 'check',
+): Tells => {
   const keyOf = (host: HostId, id: ChunkId): Uint8Array => concatBytes(Buffer.from(host), fromHex(id));
   const readKey = (key: Uint8Array) => ({
     host: Buffer.from(key.subarray(0, -idBytes)).toString() as HostId,
@@ -79,7 +83,7 @@ export const tells = ({
         from = end;
         if (owned.length > 0) {
           if (!members.isReachable(host)) continue;
-          const told = await ask(host, 'check', { ids: owned }, signal).then(
+          const told = await ask(host, method, { ids: owned }, signal).then(
             () => true,
             () => false,
           );

@@ -33,6 +33,7 @@ export const copyKind = (world: {
   return {
     name: 'chunk',
     ...{ ring, files, putAs, transfer },
+    bytesOf: (id) => files.locate(id)?.length ?? 0,
     census: census(world),
     references: references({ self: ring.self, rows: world.rows, timers: runtime.timers }),
     openGet: (heard) => getChunk({ ...world, transfer, ...heard }),

@@ -35,6 +35,8 @@ interface Listed {
 export interface StripeFiles extends ChunkFiles {
   /** As `list`, with the fragments of each that are here. */
   stripes(span: Span): AsyncIterable<Listed>;
+  /** Of its fragments here. */
+  bytesOf(stripe: ChunkId): number;
 }
 
 export const stripeFiles = (ring: StripeRing, fragments: ChunkFiles, buffers: BufferPool): StripeFiles => {
@@ -96,6 +98,8 @@ export const stripeFiles = (ring: StripeRing, fragments: ChunkFiles, buffers: Bu
     async *list(after, which, span) {
       for await (const { stripe } of stripes(after, which, span)) yield stripe;
     },
+    bytesOf: (stripe) =>
+      namesOf(stripe).reduce((sum, name) => sum + (fragments.locate(name)?.length ?? 0), 0),
     stripes: (span) => stripes(undefined, undefined, span),
     onPut: (listener) => fragments.onPut((name) => listener(stripeOf(name))),
     onDamage: (listener) => fragments.onDamage((name) => listener(stripeOf(name))),

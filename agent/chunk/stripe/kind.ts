@@ -42,6 +42,7 @@ export const stripeKind = (world: {
     name: 'stripe',
     ...{ ring, files },
     ...{ census, codes: census.codes, shareDigest: census.shareDigest, gaps: census.gaps },
+    bytesOf: files.bytesOf,
     needed: (stripe) => codeOf(stripe)?.code.data ?? 1,
     shareOf: (stripe, host) => ring.dueOf(stripe, host).join(),
     references: references({

@@ -13,6 +13,7 @@ import { type Check, fail, ok, warn } from './check.ts';
 import { checkOtherHosts, checkPorts, checkStoragePort } from './network-checks.ts';
 import {
   checkDisk,
+  checkFileSystem,
   checkKernel,
   checkKvm,
   checkPrograms,
@@ -50,6 +51,7 @@ const checkMember = async (runtime: Runtime, directory: string): Promise<Check[]
   const pid = lockHolder(directory);
   return [
     ...(config.chunkDirectories ?? []).map(checkDisk),
+    ...(await Promise.all((config.chunkDirectories ?? []).map(checkFileSystem))).flat(),
     checkConfig(join(directory, 'config.json')),
     checkAddress(config.address),
     await checkPorts(config, pid !== undefined),
@@ -72,6 +74,7 @@ export const runDoctor = async (runtime: Runtime, options: HostOptions, format: 
     checkKernel(),
     checkTimeSync(),
     checkDisk(nearestExisting(data)),
+    checkFileSystem(nearestExisting(data)),
     ofHost.catch((error: Error) => fail('config', error.message)),
   ]);
   const checks = results.flat();

@@ -1,9 +1,11 @@
 /** Checks of the machine itself. They change nothing. */
 import { accessSync, constants, existsSync, statfsSync } from 'node:fs';
+import { statfs } from 'node:fs/promises';
 import { type HostSystem, supportedSystems } from '../../../cli/host-system.ts';
 import { bytes } from '../../../cli/output.ts';
 import { missingPackages, systemPackages } from '../../../cli/system-packages.ts';
 import { GiB } from '../../../proto/units.ts';
+import { fileSystemOf, supportedFileSystems } from '../../chunk/container/file-systems.ts';
 import { reserveBytesDefault } from '../../chunk/limits.ts';
 import { runProgram } from '../../hypervisor/program.ts';
 import { probeQemu } from '../../hypervisor/qemu/probe.ts';
@@ -59,6 +61,21 @@ export const checkTimeSync = async (): Promise<Check> => {
   return stdout.trim() === 'yes'
     ? ok('clock', 'Synchronized by NTP')
     : warn('clock', 'Not synchronized. Install chrony or systemd-timesyncd.');
+};
+
+/** Nothing for a directory that cannot be asked, which `checkDisk` reports. */
+export const checkFileSystem = async (directory: string): Promise<Check[]> => {
+  const found = await statfs(directory).then(fileSystemOf, () => undefined);
+  if (!found) return [];
+  const detail = `${directory} is on ${found.name}`;
+  return [
+    found.isSupported
+      ? ok('filesystem', detail)
+      : warn(
+          'filesystem',
+          `${detail}, which is not supported. Use one of ${supportedFileSystems.join(', ')}.`,
+        ),
+  ];
 };
 
 export const checkDisk = (directory: string): Check => {

@@ -65,7 +65,10 @@ export const provideReplicated = async (
       bound.bytesMax,
     );
     checkBound(bound, { bytes, virtualBytes });
-    return create(virtualBytes, { image: { format, content } });
+    const { imageId } = disk.origin;
+    return create(virtualBytes, {
+      image: { format, content, confirm: () => images.openDisk(imageId, signal) },
+    });
   };
   const sizeBytes = (await disks.get(disk.id))?.sizeBytes ?? (await createFromOrigin());
   if (snapshot) await disks.deleteSnapshot(snapshot);

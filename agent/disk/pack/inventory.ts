@@ -70,7 +70,7 @@ export const openInventory = (
     },
     async release(disk, item) {
       await chunks.release(item, userOf(disk, item));
-      // Images keep their grace period: a new disk may be about to share one that was just deleted.
+      // Images keep their grace period: one that was just deleted may still be downloaded.
       if (!item.isImage) chunks.collect(item.id);
       await rows.delete(disk.uid, keyOf(item));
     },

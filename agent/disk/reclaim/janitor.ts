@@ -4,6 +4,7 @@
  */
 
 import { asShoalError, hasCode } from '../../../proto/error.ts';
+import { minuteMs } from '../../../proto/units.ts';
 import { gate } from '../../chunk/pacing/gate.ts';
 import { startReconciler } from '../../runtime/reconciler.ts';
 import { paced } from '../../table/rows/paced.ts';
@@ -25,6 +26,8 @@ export interface Janitor {
 const disksMax = 4;
 /** Between two surveys a disk in use rests this many times as long as the last one took, so large maps stay cheap. */
 const restFactors = { busy: 20, quiet: 500 };
+/** One change may be a trim of the whole disk, so a quiet disk is treated like a busy one after this long. */
+const quietRestMsMax = 3 * minuteMs;
 /** A disk is busy after one checkpoint for this many of its chunks. Full checkpoints then rewrite 5 % of it. */
 const chunksPerCheckpoint = 160;
 /** Sweeps for which a writer's host may be silent while another copy of its log is being drained. */
@@ -97,7 +100,8 @@ export const startJanitor = (parts: Parts, writers: () => readonly Written[]): J
     const { changes, swept, deletedAtChange = 0 } = record;
     const isBusy =
       (changes - swept) * chunksPerCheckpoint >= last.chunkCount || deletedAtChange > swept || log.problem();
-    return runtime.clock.monotonicMs() - last.atMs >= last.surveyMs * restFactors[isBusy ? 'busy' : 'quiet'];
+    const restedMs = runtime.clock.monotonicMs() - last.atMs;
+    return restedMs >= last.surveyMs * restFactors[isBusy || restedMs >= quietRestMsMax ? 'busy' : 'quiet'];
   };
   const pokeWriters = async (): Promise<void> => {
     for (const writer of writers()) {

@@ -82,7 +82,7 @@ export const performTasks = (parts: TaskParts): Perform<Job> => {
     if (source.kind === 'blank' || source.kind === 'backup') return undefined;
     if (source.kind !== 'image') return { snapshot: await freeze(source, attemptId) };
     const { format, content } = await images.openDisk(source.imageId, signal, sizeBytes);
-    return { image: { format, content } };
+    return { image: { format, content, confirm: () => images.openDisk(source.imageId, signal) } };
   };
 
   const remove = (item: Garbage): Promise<void> => {

@@ -37,6 +37,8 @@ export const Health = Type.Object({
   layout: Type.Object({ newest: Type.Number(), settled: Type.Boolean(), paused: Type.Boolean() }),
   /** As the answering host and those it could ask see it. */
   repair: Type.Object({ queued: Type.Number(), damaged: Type.Number() }),
+  /** Deleted data that still takes space on those hosts, with all its replicas. Older agents send none. */
+  bytesToFree: Type.Optional(Type.Number()),
 });
 export type Health = Static<typeof Health>;
 
@@ -119,7 +121,7 @@ export const upkeepRoutes = {
     answer: ofHosts(RepairState),
     status: 200,
   }),
-  /** All hosts that can be reached compare and mend now, what rests included. Answer: how many were told. */
+  /** All hosts that can be reached compare and mend now, what rests included, and free deleted data. Answer: how many were told. */
   runRepair: route({
     api: 'cluster',
     name: 'runRepair',

@@ -103,6 +103,8 @@ const event = {
 const manyEvents = Array.from({ length: 20 }, (_, index) => ({ ...event, target: `reef-${index}.jpg` }));
 const chunkId = 'ab'.repeat(32);
 const chunkSamples: Readonly<Record<keyof typeof chunkMethods, readonly [object, object | null]>> = {
+  released: [{ ids: ['ab'.repeat(32)] }, null],
+  reading: [{ tags: [0, 0xffffffff] }, { tags: [0] }],
   have: [{ ids: [chunkId] }, { have: [true, false] }],
   keep: [{ ids: [chunkId], layout: 3 }, { kept: [true] }],
   check: [{ ids: [chunkId] }, { queued: 1 }],

@@ -61,6 +61,8 @@ export interface ClusterParts {
   readonly growth?: Partial<RingSettings> & ReindexSettings;
   readonly hasWideRegisters?: boolean;
   readonly openHolds?: (host: Host) => typeof openHolds;
+  /** Collection sees all hosts as full. */
+  readonly isUnderPressure?: boolean;
   /** A drained host tells the others by gossip. */
   readonly announcesDrain?: boolean;
   /** Opens a service on top of the others, before they start. */
@@ -151,6 +153,11 @@ const cardOf = (id: HostId, zone: string): MemberCard => ({
   version: '0.1.0',
 });
 
+const withoutSpace = (members) =>
+  instead(members, {
+    list: () => members.list().map((member) => ({ ...member, vitals: { storageFreeBytes: 0 } })),
+  });
+
 export const clusterHost = (host: Host, options: ClusterHostOptions): ClusterHost => {
   const { parts } = options;
   const peer = simPeer(host, options.everyone);
@@ -214,7 +221,8 @@ export const clusterHost = (host: Host, options: ClusterHostOptions): ClusterHos
     const registers = tables.registers<string>({ name: 'register', wide: parts.hasWideRegisters });
     const chunks = await openChunks(
       {
-        ...{ runtime, bulk: fenced.bulk, members, keyValue: sub(keyValue, 'chunks') },
+        ...{ runtime, bulk: fenced.bulk, keyValue: sub(keyValue, 'chunks') },
+        members: parts.isUnderPressure ? withoutSpace(members) : members,
         tables: parts.chunkTables(tables, host),
         ...{ rpc: parts.chunkRpc(fenced.rpc), ring: parts.chunkRing(watched) },
         directories: ['/chunks'],

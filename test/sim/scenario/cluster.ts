@@ -68,6 +68,9 @@ const rotShare = 0.4;
 /** In some runs collectors look as often as can be: no grace is needed for safety. */
 const hasty = { collectGraceMs: 20, collectEveryMs: 200 };
 const hastyShare = 0.25;
+/** In some the grace period outlasts the run, and only pressure frees anything. */
+const pressed = { collectGraceMs: 60 * minuteMs, shortGraceMs: 200 };
+const pressedShare = 0.4;
 /** In some, more rows share a key: pages end in the middle of them, at each owner elsewhere. */
 const longShare = 0.15;
 const keysLong = 7;
@@ -232,8 +235,10 @@ export const runCluster = async (
   const isHasty = odd.chance(hastyShare) || focus.isHasty;
   const isLong = odd.chance(longShare);
   const isFickle = odd.chance(fickleShare);
+  const isUnderPressure = odd.chance(pressedShare) && !isHasty;
   const parts = {
     ...given,
+    ...(isUnderPressure && { isUnderPressure, chunkSettings: { ...given.chunkSettings, ...pressed } }),
     ...(isHasty && { chunkSettings: { ...given.chunkSettings, ...hasty } }),
     ...(isFickle && fickle),
   };
