@@ -8,6 +8,7 @@ import { benchBackup } from './backup.ts';
 import { benchBoot } from './boot.ts';
 import { requireCeph } from './ceph.ts';
 import { benchChunk } from './chunk.ts';
+import { benchCollect } from './collect.ts';
 import { benchCrowd } from './crowd.ts';
 import { benchFailover } from './failover.ts';
 import { benchFloor } from './floor.ts';
@@ -68,6 +69,7 @@ const benches: Readonly<Record<string, Bench>> = {
   },
   boot: { about: "from a request to the guest's greeting, beside bare QEMU", run: benchBoot },
   chunk: { about: 'chunks written and read on four hosts, also while one of them hangs', run: benchChunk },
+  collect: { about: 'objects deleted on three hosts, and their chunks freed', run: benchCollect },
   crowd: {
     about:
       'what 1,000 members add to an idle agent of three; a quarter of an hour, most of it until all are up',
