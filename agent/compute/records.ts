@@ -114,6 +114,8 @@ export interface Server extends MachineDescription<Flavor, TaskState> {
   readonly name: string;
   /** The name as a host name may be; the guest gets it. */
   readonly hostName: string;
+  /** Its instance id and SMBIOS UUID. Absent: its id. See `guest-identity.ts`. */
+  readonly guestUuid?: string;
   /** Place among the servers of one request, from 0. */
   readonly launchIndex: number;
   /** The same for all servers of one request. */

@@ -39,7 +39,7 @@ export interface Disk {
   readonly id: string;
   /** The guest sees the first 20 characters. Default: the id. */
   readonly serial?: string;
-  /** A volume that `Hardware.diskBus` applies to, although the machine does not boot from it. */
+  /** A disk with a serial that `Hardware.diskBus` applies to, although the machine does not boot from it. */
   readonly isOnBootBus?: true;
   readonly source: DiskSource;
   /** A new local disk starts as a copy of this one, which has the same source. */
@@ -95,8 +95,10 @@ export interface Hardware extends HardwareOptions {
 }
 
 export interface MachineDefinition {
-  /** The server's id, a UUID. The guest sees it as its SMBIOS UUID. */
+  /** The server's id, a UUID. */
   readonly id: string;
+  /** QEMU's SMBIOS UUID and serial number, which other machines may share. Default: the id. */
+  readonly guestUuid?: string;
   /** The server's epoch. It tells a current process from one that was left behind when the server moved. */
   readonly epoch?: number;
   /** Absent: QEMU. */

@@ -37,12 +37,16 @@ const runsAsMachineUser = async (pid: number, folder: string): Promise<boolean> 
   return Number(/^Uid:\s+(\d+)/m.exec(status)?.[1]) === (await machineUid(folder));
 };
 
+/** QEMU's name decides, because a restored copy has its original's id as its UUID. */
+const namesMachine = (words: readonly string[], id: string): boolean =>
+  words.includes(words.some((word) => word.startsWith('guest=')) ? `guest=${id}` : id);
+
 export const findMachineProcess = async (folder: string, id: string): Promise<MachineProcess | undefined> => {
   const pid = Number(await readFile(join(folder, machineFiles.pid), 'utf8').catch(() => '0'));
   if (!Number.isInteger(pid) || pid <= 1) return undefined;
   const startTicks = await startTicksOf(pid);
   const command = await readFile(`/proc/${pid}/cmdline`, 'utf8').catch(() => '');
-  const isMachine = command.split('\0').includes(id) || (await runsAsMachineUser(pid, folder));
+  const isMachine = namesMachine(command.split('\0'), id) || (await runsAsMachineUser(pid, folder));
   return startTicks && isMachine ? { pid, startTicks } : undefined;
 };
 

@@ -69,7 +69,7 @@ export type { ServerCopy, VolumeCopy };
  * read the snapshots. They are cloned, and may be deleted once the call has resolved.
  */
 export interface Copies {
-  /** Its own disks are replicated, its volumes are new ones that go with it, and it starts. It is still building. */
+  /** Its own disks are replicated, and its volumes are new ones that go with it. It is still building. */
   createServer(caller: Caller, copy: ServerCopy, signal?: AbortSignal): Promise<void>;
   createVolume(caller: Caller, copy: VolumeCopy, signal?: AbortSignal): Promise<void>;
 }

@@ -1,9 +1,13 @@
 /** What users ask for: a point now, its deletion, a rewind, and a copy. */
+
 import { ShoalError } from '../../proto/error.ts';
 import { newUuid } from '../../proto/ids.ts';
 import type { Moment } from '../../proto/rewind.ts';
+import { inheritedSerial } from '../compute/guest-identity.ts';
 import type { Server } from '../compute/records.ts';
 import type { PrepareRewind } from '../compute/rewind/rewind-job.ts';
+import { machineNotes, newMacNotes, nicsForCopy } from '../compute/rewind/same-machine.ts';
+import type { CopyChoices } from '../compute/rewind/saved-server.ts';
 import type { Call } from '../http/frame.ts';
 import { requireRoom } from '../membership/storage-room.ts';
 import type { SavedVolume } from '../volume/port.ts';
@@ -132,7 +136,13 @@ const readOwnDisks = async (context: Context, server: Server, point: Point) => {
   return { saved, disks, lost };
 };
 
-export const rewind = (context: Context, request: Request, found: Found, moment: Moment) =>
+export const rewind = (
+  context: Context,
+  request: Request,
+  found: Found,
+  moment: Moment,
+  keepsStopped = false,
+) =>
   withPoint(context, found, moment, async (point) => {
     const subject = subjectIn(found);
     const ids = { pointId: point.id, undoPointId: drawPointId(context) };
@@ -143,7 +153,7 @@ export const rewind = (context: Context, request: Request, found: Found, moment:
       return { id: subject.id, undoPointId: ids.undoPointId, notes: [] };
     }
     const { saved, disks } = await readOwnDisks(context, found.server, point);
-    const notes = await context.servers.begin(request, found.server, { saved, disks, ...ids });
+    const notes = await context.servers.begin(request, found.server, { saved, disks, keepsStopped, ...ids });
     return { id: subject.id, undoPointId: found.server.isHalfRewound ? null : ids.undoPointId, notes };
   });
 
@@ -173,6 +183,7 @@ export const copyPoint = async (
   found: Found,
   moment: Moment,
   name: string,
+  choices: CopyChoices = {},
 ) => {
   const id = newUuid();
   const { signal } = request;
@@ -181,21 +192,26 @@ export const copyPoint = async (
     const [owner, ownersMoment] = await sourceOfCopy(context, found.volume, moment);
     return withPoint(context, owner, ownersMoment, async (point) => {
       const content = await readVolumePoint(context, subjectIn(owner), point, found.volume.id);
-      await context.volumes.createCopy(caller, { id, name, ...content }, signal);
+      const serial = inheritedSerial(context.formats, content.saved);
+      await context.volumes.createCopy(caller, { id, name, serial, ...content }, signal);
       return { id, undoPointId: null, notes: [] };
     });
   }
   return withPoint(context, found, moment, async (point) => {
     const { saved, disks, lost } = await readOwnDisks(context, found.server, point);
     // The networks and security groups of that time may be gone, or no longer wanted.
-    const { nics } = await context.servers.save(found.server);
-    await context.servers.createCopy(caller, { id, name, saved, disks, nics }, signal);
+    const nics = nicsForCopy((await context.servers.save(found.server)).nics, saved.nics);
+    await context.servers.createCopy(caller, { id, name, saved, disks, nics, ...choices }, signal);
     const copy = await context.servers.find(id, caller.projectId);
     if (copy) await context.servers.listCreation(request, copy);
     return {
       id,
       undoPointId: null,
-      notes: lost.map((volumeId) => `Volume ${volumeId} was deleted or transferred, and is left out.`),
+      notes: [
+        ...lost.map((volumeId) => `Volume ${volumeId} was deleted or transferred, and is left out.`),
+        ...machineNotes(context.formats, saved.record),
+        ...(copy ? newMacNotes(context.formats, choices, nics, (await context.servers.save(copy)).nics) : []),
+      ],
     };
   });
 };

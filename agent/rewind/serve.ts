@@ -127,11 +127,15 @@ const serveSubject = (context: Context, { http, poke }: ServeParts, kind: Subjec
   });
 
   http.serve(routes.rewind, async (call) => {
-    const [found, { to, as: name }] = [await find(call), call.body];
+    const [found, { to, as: name, stopped, newInstance }] = [await find(call), call.body];
+    if (stopped && kind !== 'server')
+      throw new ShoalError('BAD_REQUEST', 'Only a server can be left stopped, not a volume');
+    if (newInstance && (kind !== 'server' || name === undefined))
+      throw new ShoalError('BAD_REQUEST', 'Only the copy of a server, made with --as, can be a new instance');
     const moment = parseMoment(to, context.runtime.clock.wallMs());
     const { id, point, undoPointId, notes } = await (name === undefined
-      ? rewind(context, call, found, moment)
-      : copyPoint(context, call, found, moment, name));
+      ? rewind(context, call, found, moment, stopped)
+      : copyPoint(context, call, found, moment, name, { keepsStopped: stopped, isNewInstance: newInstance }));
     const detail = { pointId: point.id, ...(name === undefined ? { undoPointId } : { copyId: id }) };
     call.record(`${kind}.rewind`, subjectIn(found).id, detail, kind === 'server' ? 'accepted' : 'done');
     return { body: { id, point: pointView(point), undoPointId, notes: [...notes] } };

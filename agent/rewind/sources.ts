@@ -125,7 +125,7 @@ const stateOf = (saved: SavedServer, kind: Point['kind']): unknown => [
   coveredDisksOf(saved, kind).map((disk) => [disk.id, disk.storage === 'volume' && disk.attachmentId]),
 ];
 
-/** A user's point has no secrets, and a copy that is made from it does not run the user data again. */
+/** A user's point has no secrets, which user data may hold. */
 const forUsers = (saved: SavedServer): SavedServer => ({
   ...saved,
   boot: { userData: null, adminPassword: '', ...(saved.boot.image && { image: saved.boot.image }) },

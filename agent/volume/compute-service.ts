@@ -55,6 +55,7 @@ export const asVolume = (volume: VolumeRecord): Volume => {
     status: statusOf(volume),
     diskId: diskId ?? '',
     isReadOnly: isReadOnly === true,
+    ...(volume.serial && { serial: volume.serial }),
   };
 };
 

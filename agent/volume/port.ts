@@ -28,6 +28,8 @@ export interface Volume {
   /** The replicated disk (`disk/port.ts`) that holds the data. It does not change while the volume is attached. */
   readonly diskId: string;
   readonly isBootable: boolean;
+  /** Its serial number in a guest. Absent: its id. */
+  readonly serial?: string;
   /** The guest must get a read-only device. */
   readonly isReadOnly: boolean;
   /** Of the image that it came from: `image_id`, `image_name`, `min_ram`, `min_disk` and the properties. */
@@ -76,6 +78,9 @@ export interface SavedSource {
   readonly kind: 'saved';
   readonly saved: SavedVolume;
   readonly disk: SnapshotRef;
+  /** For a new volume: what a guest is to see of it. */
+  readonly serial?: string | undefined;
+  readonly isReadOnly?: boolean | undefined;
 }
 
 export interface VolumeRequest {

@@ -20,6 +20,7 @@ const savedOf = (volume: VolumeRecord): SavedVolume => {
     ...{ id, projectId, name, description, metadata, sizeGib, typeId, isBootable, imageMetadata },
     diskId: volume.diskId ?? '',
     isReadOnly: volume.isReadOnly === true,
+    ...(volume.serial && { serial: volume.serial }),
   };
 };
 
@@ -63,12 +64,12 @@ export const openRewindService = (context: Context): Omit<VolumeRewinds, 'onRewi
     restoreImage: ({ id, isBootable, imageMetadata }) =>
       store.transact(id, (tx) => amend(tx, volumes, id, { isBootable, imageMetadata })),
 
-    async createCopy(caller, { id, name, saved, disk, snapshots: taken = [] }, signal) {
+    async createCopy(caller, { id, name, snapshots: taken = [], ...content }, signal) {
       const actor = actorOf(caller);
       await store.transact(caller.projectId, async (tx) => {
         if (await volumes.get(tx, id)) return;
         requireRoom(context.members, 'create the volume');
-        const source = { kind: 'saved', saved, disk } as const;
+        const source = { kind: 'saved', ...content } as const;
         const { projectId, userId, typeId } = await createVolume(tx, actor, { id, name, source }, { zones });
         for (const snapshot of taken)
           await snapshots.save(tx, {

@@ -105,6 +105,13 @@ const addKind = (restore: Command, kind: PickKind, description: string): void =>
     'default: the newest that holds it',
   );
   if (kind !== 'project') command.option('--project <name>', 'admins: the project that had it');
+  if (kind === 'server' || kind === 'project')
+    command
+      .option('--stopped', 'leave all restored servers stopped')
+      .option(
+        '--new-instance',
+        'give servers a new instance id and no user data, so that cloud-init sets up the network again',
+      );
   command
     .option(
       '--as <name>',
@@ -115,7 +122,14 @@ const addKind = (restore: Command, kind: PickKind, description: string): void =>
     .option('--into <project>', 'admins: the project that gets it')
     .addOption(waitOption('the restore has ended, and fail unless it is complete'))
     .action(async (name: string, options: Record<string, unknown>) => {
-      const body = { kind, name, ...choiceOf(options), ...pick(options, 'as', 'into') };
+      const body = {
+        kind,
+        name,
+        ...choiceOf(options),
+        ...pick(options, 'as', 'into'),
+        ...(options.stopped === true && { stopped: true }),
+        ...(options.newInstance === true && { newInstance: true }),
+      };
       await finish(command, (await settingsOf(command).operator.call('POST /restores', { body })).restore);
     });
 };

@@ -99,13 +99,15 @@ const addPointVerbs = (point: Command, noun: Noun): void => {
 interface RewindOptions {
   readonly to: string;
   readonly as?: string;
+  readonly stopped?: true;
+  readonly newInstance?: true;
   readonly wait?: Wait;
 }
 
 const runRewind = async (
   noun: Noun,
   wanted: string,
-  { to, as, wait = true }: RewindOptions,
+  { to, as, stopped, newInstance, wait = true }: RewindOptions,
   command: Command,
 ) => {
   const { client, format } = settingsOf(command);
@@ -113,7 +115,7 @@ const runRewind = async (
   const id = await idOf(api, noun, wanted);
   const sent = api.cluster.send(`POST /${noun}s/:id/rewind`, {
     id,
-    body: { to: withLocalZone(to, Date.now()), as },
+    body: { to: withLocalZone(to, Date.now()), as, stopped, newInstance },
   });
   const { answer, pending } = await follow(api, id, sent);
   const rewound = answer as Rewound;
@@ -127,7 +129,11 @@ const runRewind = async (
 
 export const addRewindVerbs = (parent: Command, noun: Noun): void => {
   const what = noun === 'server' ? "all of a server's disks" : 'an unattached volume';
-  verb(parent, `rewind <${noun}>`, `return ${what} to a restore point, and keep the present as one`)
+  const rewind = verb(
+    parent,
+    `rewind <${noun}>`,
+    `return ${what} to a restore point, and keep the present as one`,
+  )
     .requiredOption(
       '--to <time>',
       'the id of a point, or the newest point at or before a time or an age such as "10m ago"',
@@ -137,6 +143,13 @@ export const addRewindVerbs = (parent: Command, noun: Noun): void => {
     .action((wanted: string, options: RewindOptions, command: Command) =>
       runRewind(noun, wanted, options, command),
     );
+  if (noun === 'server')
+    rewind
+      .option('--stopped', 'leave the server, or the new one, stopped')
+      .option(
+        '--new-instance',
+        'with --as: a new instance id and no user data, so that cloud-init sets up the network again',
+      );
   addPointVerbs(parent.command('point').description(`manage the restore points of ${noun}s`), noun);
 };
 

@@ -146,7 +146,7 @@ test('restore: servers wait for a new host in the state that they had, without t
     fault: { message: 'The backup lacks its root disk.' },
   });
   const [converted] = serverOf('first-format').disks;
-  t.like(converted, { storage: 'replicated', state: 'attached' });
+  t.like(converted, { storage: 'replicated', state: 'attached', serial: 'root' });
   t.deepEqual(
     plan.disks.map(({ id }) => id),
     ['moving-root', 'stopped-root', 'suspended-root', 'shelved-root', converted.id],

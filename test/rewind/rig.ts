@@ -7,10 +7,10 @@ import { untilSettled } from '../fake/idle.ts';
 const noRoom = { vcpus: 8, memoryMiB: 64, diskGiB: 100 };
 
 /** Servers run on `a`. `through` stands between that host and what it shares. */
-export const openRig = async (t, { through = undefined, isScheduling = true } = {}) => {
+export const openRig = async (t, { through = undefined, isScheduling = true, formats = undefined } = {}) => {
   const cloud = await startCloud(t);
   const a = await cloud.addHost('a', { hasFabric: true, through });
-  const api = await cloud.addHost('api', { hasFabric: true, capacity: noRoom });
+  const api = await cloud.addHost('api', { hasFabric: true, formats, capacity: noRoom });
   const third = await cloud.addHost('third', { hasFabric: true, capacity: noRoom });
   if (isScheduling) for (const host of [a, api, third]) host.rewind.start();
   const caller =

@@ -1,6 +1,8 @@
 /** Rewinding and copying servers and volumes, on fake hypervisors and disks. */
+
 import test from 'ava';
 import { newestFirmware } from '../../agent/compute/server/firmware-rows.ts';
+import { fixedFormats } from '../../agent/membership/formats.ts';
 import { ShoalError } from '../../proto/error.ts';
 import { boot, clientOf } from '../compute/calls.ts';
 import { callApi, showServer, startCloud, untilGone } from '../compute/cloud.ts';
@@ -189,6 +191,19 @@ test('a copy has its own disks, volumes and ports, and counts against the quotas
   await nova.ok('DELETE', `/servers/${copy.id}`);
   await untilGone(api, copy.id);
   await until('its disks are gone', () => cloud.disks.stored().length === before.length);
+});
+
+test('while a host would show a copy a new instance id, the copy gets no user data and cannot be stopped', async (t) => {
+  const { cloud, api, newServer, record } = await openRig(t, { formats: fixedFormats(9) });
+  const { id } = await newServer({ user_data: btoa('format everything') });
+  const { server: saved, disks } = await api.rewind.captures.captureServer(id, 'run');
+  const caller = { projectId: 'p1', userId: saved.record.userId, isAdmin: false };
+  const copy = { id: crypto.randomUUID(), name: 'copy', saved, disks };
+  const { createCopy } = api.compute.rewinds;
+  await t.throwsAsync(createCopy(caller, { ...copy, keepsStopped: true }), { message: /format 10/ });
+  await createCopy(caller, copy);
+  t.is((await cloud.records.boots.get(copy.id, 'boot')).userData, null);
+  t.notRegex(JSON.stringify(await record(copy.id)), /guestUuid|serial/);
 });
 
 test('the next host finishes a rewind that stopped between two disks, and the old one can undo nothing', async (t) => {

@@ -1,6 +1,8 @@
 /** What restores into the running cluster store. See docs/design/backup-restores.md. */
+
 import type { ErrorCode } from '../../../proto/error.ts';
 import type { PickedItem, PickKind, ShownPick } from '../../../proto/rest/cluster/backup-pick.ts';
+import type { CopyChoices } from '../../compute/rewind/saved-server.ts';
 import type { JobRecord } from '../../flow/job-runner.ts';
 import type { ProjectResources } from '../../flow/project-resources.ts';
 import type { Formats } from '../../membership/formats.ts';
@@ -30,6 +32,8 @@ export interface Restore {
   /** As the backup has it. */
   readonly subject: { readonly id: string; readonly name: string; readonly projectId: string };
   readonly as: string | null;
+  /** For each of its servers. It holds only those that were made. */
+  readonly choices?: CopyChoices;
   readonly backup: {
     readonly targetId: string;
     readonly clusterId: string;

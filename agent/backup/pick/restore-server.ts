@@ -1,8 +1,10 @@
 /** One server with its disks, its volumes and its ports. */
+
 import { ShoalError } from '../../../proto/error.ts';
 import { newUuid } from '../../../proto/ids.ts';
-import { volumesOf } from '../../compute/disk/volume-disks.ts';
+import { findVolume, volumesOf } from '../../compute/disk/volume-disks.ts';
 import type { Server } from '../../compute/records.ts';
+import { newMacNotes } from '../../compute/rewind/same-machine.ts';
 import type { SavedNic } from '../../compute/rewind/saved-server.ts';
 import type { Outcome } from '../../flow/restoring.ts';
 import { findImage } from '../../image/copy-image.ts';
@@ -45,7 +47,6 @@ const planRecord = async (work: Work, { notes }: Building, record: Server, name:
   const { parts, projectId } = work;
   if (record.disks?.some(({ storage }) => storage === 'local'))
     notes.push('Its local disks are replicated disks now.');
-  if (record.vmState !== 'active') notes.push(`It was ${record.vmState}, and is started now.`);
   if (record.groupId) notes.push('It is no longer in its server group.');
   if (record.availabilityZone) notes.push(`It is no longer bound to the zone ${record.availabilityZone}.`);
   if (record.lock) notes.push('It is no longer locked.');
@@ -77,6 +78,7 @@ export const restoreServer = (
   work.build('server', entry, as ?? entry.name, async (building) => {
     const { parts, projectId, signal } = work;
     const { id, notes } = building;
+    const { choices = {} } = work.restore;
     const item = await readItem<ServerItem>(work, entry);
     const name = as ?? item.server.record.name;
     const record = await planRecord(work, building, item.server.record, name);
@@ -90,12 +92,14 @@ export const restoreServer = (
 
     // Before the data, so that the old addresses are not given away meanwhile.
     const nics: SavedNic[] = [];
-    for (const port of savedPortsOf(network, record, item.server.nics)) {
+    const savedPorts = savedPortsOf(network, record, item.server.nics);
+    for (const port of savedPorts) {
       const newId = newUuid();
       await building.making({ kind: 'port', ids: [newId] });
       const nic = await restoreNic(network, port, newId, notes);
-      if (nic) nics.push(nic);
+      if (nic) nics.push({ ...nic, ...(port.id && { id: port.id }) });
     }
+    notes.push(...newMacNotes(parts.formats, choices, savedPorts, nics));
     const volumeIds: Record<string, string> = {};
     for (const [volumeEntry, volume] of volumes) {
       const copy = await building.include('volume', volumeEntry);
@@ -108,6 +112,7 @@ export const restoreServer = (
         copy,
         [volumeEntry, volume],
         as && oldName ? `${as}-${oldName}`.slice(0, 255).toWellFormed() : oldName,
+        findVolume(record, volumeEntry.id),
       );
       volumeIds[volumeEntry.id] = copy.id;
     }
@@ -117,11 +122,19 @@ export const restoreServer = (
       entry,
       item.disks.map((disk) => ({ states: [disk], isKept: false })),
     );
-    work.progress(`starting server ${name}`);
+    work.progress(`building server ${name}`);
     await building.making({ kind: 'server', ids: [id] });
     await parts.servers.createCopy(
       caller,
-      { id, name, saved: { ...item.server, record }, disks, nics, volumeIds },
+      {
+        id,
+        name,
+        saved: { ...item.server, record },
+        disks,
+        nics,
+        volumeIds,
+        ...choices,
+      },
       signal,
     );
     await awaitLaunch(work, id);

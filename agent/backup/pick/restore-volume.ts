@@ -1,6 +1,9 @@
 /** One volume with its snapshots. */
+
 import { ShoalError } from '../../../proto/error.ts';
 import { newUuid } from '../../../proto/ids.ts';
+import { inheritedSerial } from '../../compute/guest-identity.ts';
+import type { VolumeDisk } from '../../compute/host/description.ts';
 import type { SnapshotRef } from '../../disk/port.ts';
 import type { Outcome } from '../../flow/restoring.ts';
 import type { Caller } from '../../volume/port.ts';
@@ -38,6 +41,7 @@ export const makeVolume = async (
   { id, notes }: Pick<Building, 'id' | 'notes'>,
   [entry, item]: readonly [Entry, VolumeItem],
   name: string | null,
+  attached?: VolumeDisk,
 ): Promise<void> => {
   const { rewinds } = work.parts.volumes;
   const saved = item.volume;
@@ -54,7 +58,12 @@ export const makeVolume = async (
   await building.making({ kind: 'volume', ids: [id] });
   await building.making({ kind: 'snapshot', ids: states.map((state) => state.id) });
   const snapshots = states.map((state) => ({ ...state.record, id: state.id, ref: refOf(state.id) }));
-  await rewinds.createCopy(callerOf(work), { id, name, saved, disk: refOf(id), snapshots }, work.signal);
+  const serial = inheritedSerial(work.parts.formats, saved, attached);
+  await rewinds.createCopy(
+    callerOf(work),
+    { id, name, saved, disk: refOf(id), snapshots, serial, isReadOnly: attached?.isReadOnly },
+    work.signal,
+  );
   if ((await rewinds.find(id))?.typeId !== saved.typeId)
     notes.push('Its volume type is not available to the project, so it has the default type.');
 };

@@ -1,4 +1,5 @@
 /** The API of restores into the running cluster. All authority is decided here, before a job exists. */
+
 import { isDeepStrictEqual } from 'node:util';
 import { ShoalError } from '../../../proto/error.ts';
 import { newUuid } from '../../../proto/ids.ts';
@@ -10,6 +11,8 @@ import {
 } from '../../../proto/rest/cluster/backup-pick.ts';
 import { keyedSerial } from '../../base/serial.ts';
 import { gate } from '../../chunk/pacing/gate.ts';
+import { requireChoices } from '../../compute/rewind/same-machine.ts';
+import type { CopyChoices } from '../../compute/rewind/saved-server.ts';
 import { isUuid } from '../../compute/server/server-request.ts';
 import type { Api, Call } from '../../http/frame.ts';
 import { checkPolicy } from '../../http/policy.ts';
@@ -102,8 +105,23 @@ export const servePicks = (parts: PickParts & { readonly http: Api; readonly for
       );
   };
 
+  const choicesOf = ({ kind, stopped, newInstance }: PickRequest): CopyChoices => {
+    if ((stopped || newInstance) && (kind === 'volume' || kind === 'bucket'))
+      throw new ShoalError(
+        'BAD_REQUEST',
+        `Only a server can be left stopped or be a new instance, not a ${kind}`,
+      );
+    const choices = {
+      ...(stopped && { keepsStopped: true }),
+      ...(newInstance && { isNewInstance: true }),
+    };
+    requireChoices(formats, choices);
+    return choices;
+  };
+
   const plan = async (call: Call, body: PickRequest): Promise<Restore> => {
     const { kind, name, into } = body;
+    const choices = choicesOf(body);
     const { isAdmin, userId } = call.caller;
     const ownerId = await ownerFor(
       call,
@@ -133,6 +151,7 @@ export const servePicks = (parts: PickParts & { readonly http: Api; readonly for
         subject,
       },
       as: body.as ?? null,
+      choices,
       backup: { targetId, clusterId: manifest.clusterId, id: manifest.id, atMs: manifest.startedAtMs },
       // The project's members read them.
       warnings: body.backup === undefined ? warningsOf(candidates, false) : [],
@@ -160,6 +179,11 @@ export const servePicks = (parts: PickParts & { readonly http: Api; readonly for
   ): Promise<Restore | undefined> => {
     const open = (await restores.find(reader, 'project', restore.projectId)).filter(({ end }) => !end);
     const equal = open.find((each) => isDeepStrictEqual(requestKey(each), requestKey(restore)));
+    if (equal && !isDeepStrictEqual({ ...equal.choices }, restore.choices))
+      throw new ShoalError(
+        'CONFLICT',
+        `Restore ${equal.id} is restoring the same with other options. Wait for it, or cancel it`,
+      );
     if (equal || open.length < openRestoresMax) return equal;
     throw new ShoalError(
       'RATE_LIMITED',

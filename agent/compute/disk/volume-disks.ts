@@ -1,8 +1,10 @@
 /** Block Storage volumes as entries of a server's list of disks. Pure. */
+
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import { GiB } from '../../../proto/units.ts';
 import type { Formats } from '../../membership/formats.ts';
 import type { Caller, Volume } from '../../volume/port.ts';
+import { withFreeSerial } from '../guest-identity.ts';
 import { disksOf, pluggedDisksOf, type ServerDisk, type VolumeDisk } from '../host/description.ts';
 import { disksOnOldHostsMax, disksPerServerMax } from '../limits.ts';
 import type { Server } from '../records.ts';
@@ -55,7 +57,7 @@ export const withVolume = (
   { role, deleteOnTermination, tag, device, isOnBootBus }: VolumeOptions,
 ): ServerDisk[] => {
   const disks = disksOf(server);
-  const disk: VolumeDisk = {
+  const wanted: VolumeDisk = {
     id: volume.diskId,
     role,
     storage: 'volume',
@@ -68,6 +70,8 @@ export const withVolume = (
     isReadOnly: volume.isReadOnly,
     ...(tag !== undefined && { tag }),
     ...(isOnBootBus && { isOnBootBus }),
+    ...(volume.serial && { serial: volume.serial }),
   };
+  const disk = withFreeSerial(wanted, disks);
   return role === 'root' ? [disk, ...disks] : [...disks, disk];
 };

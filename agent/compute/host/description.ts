@@ -38,6 +38,8 @@ interface DiskFields {
   readonly state: 'attaching' | 'attached' | 'detaching' | 'kept';
   /** The guest finds it in its metadata. */
   readonly tag?: string;
+  /** Its serial number in the guest. Absent: the volume's id, or an own disk's. See `guest-identity.ts`. */
+  readonly serial?: string;
 }
 
 /** A disk that belongs to the server and is deleted with it. */
@@ -49,7 +51,6 @@ export interface OwnDisk extends DiskFields {
 /** A Block Storage volume. It must exist before the server gets it. */
 export interface VolumeDisk extends DiskFields {
   readonly storage: 'volume';
-  /** The guest sees its first 20 characters as the disk's serial number. */
   readonly volumeId: string;
   readonly attachmentId: string;
   /** Its name in the guest, such as `/dev/vdb`: see `disk/device-names.ts`. */

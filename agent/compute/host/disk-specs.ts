@@ -1,4 +1,5 @@
 /** Turns a server's list of disks into the hypervisor's, and provides what is behind each: a base file or a replicated disk. */
+
 import { ShoalError } from '../../../proto/error.ts';
 import { blockBytes, type Disks, type NewDisk } from '../../disk/port.ts';
 import { allDisksOf } from '../../hypervisor/devices.ts';
@@ -6,6 +7,7 @@ import { containerRootBytes } from '../../hypervisor/lxc/root-disk.ts';
 import type { Disk, FileSystem, MachineDefinition } from '../../hypervisor/port.ts';
 import { labelOf } from '../disk/device-names.ts';
 import { type Bound, checkBound, mediumBound, rootBoundOf } from '../disk/image-bounds.ts';
+import { serialOf } from '../guest-identity.ts';
 import type { Server } from '../records.ts';
 import type { BaseImages } from '../server/base-images.ts';
 import { disksOf, type OwnDisk, pluggedDisksOf, type ServerDisk } from './description.ts';
@@ -120,21 +122,22 @@ export const specOf = async (
   const known = (id: string | undefined): Disk | undefined =>
     machine && allDisksOf(machine).find((each) => each.id === id);
   const original = known(originalOf(server, disk)?.id);
+  const ownSerial = disk.serial ? ({ serial: disk.serial, isOnBootBus: true } as const) : {};
   if (disk.storage === 'local') {
     const copy = original &&
       original.source.kind !== 'nbd' && { ...original, id: disk.id, copyOf: original.id };
-    return known(disk.id) ?? (copy || localSpec(parts, server, disk, signal));
+    return known(disk.id) ?? { ...(copy || (await localSpec(parts, server, disk, signal))), ...ownSerial };
   }
   const minimumBytes = original?.source.sizeBytes ?? 0;
   const sizeBytes = await provideReplicated(parts, server, disk, { minimumBytes, signal });
   return disk.storage === 'volume'
     ? {
         id: disk.id,
-        serial: disk.volumeId,
+        serial: serialOf(disk),
         ...(disk.isOnBootBus && { isOnBootBus: true }),
         source: { kind: 'nbd', sizeBytes, isReadOnly: disk.isReadOnly ?? false },
       }
-    : { id: disk.id, source: { kind: 'nbd', sizeBytes } };
+    : { id: disk.id, ...ownSerial, source: { kind: 'nbd', sizeBytes } };
 };
 
 export const diskSpecsOf = async (

@@ -69,7 +69,8 @@ export const openKeeperSteps = (parts: KeeperParts, self: string): KeeperSteps =
       taskState: null,
       fault: null,
       updatedAtMs: nowMs(),
-      launchedAtMs: server.launchedAtMs ?? (vmState === 'active' ? nowMs() : null),
+      launchedAtMs:
+        server.launchedAtMs ?? (vmState === 'active' || server.vmState === 'building' ? nowMs() : null),
     }));
 
   const tell = (server: Server, action: string, outcome: 'done' | 'failed', why?: string): void =>
@@ -114,8 +115,9 @@ export const openKeeperSteps = (parts: KeeperParts, self: string): KeeperSteps =
     await bindPorts(parts, server);
     const { hasConfigDrive } = await machines.define(server, signal);
     await change(server, (current) => ({ ...current, hasConfigDrive, isBaseRetained: true }));
-    await machines.start(server, signal);
-    await settle(server, 'active');
+    const staysStopped = server.wanted === 'stopped';
+    await (staysStopped ? machines.prepare(server, signal) : machines.start(server, signal));
+    await settle(server, staysStopped ? 'stopped' : 'active');
     buildFailures.delete(server.id);
     tell(server, 'server.create', 'done');
   };

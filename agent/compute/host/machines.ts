@@ -136,6 +136,7 @@ export const openMachines = (parts: MachineParts): Machines => {
     const spec = {
       id,
       epoch,
+      ...(server.guestUuid && { guestUuid: server.guestUuid }),
       ...(server.driver
         ? { driver: server.driver }
         : parts.formats.level() >= 7 && { hasAgentChannel: true, hasTablet: true, hasBalloon: true }),

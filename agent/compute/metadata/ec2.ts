@@ -1,7 +1,9 @@
 /** Metadata in EC2's form, with the keys that Nova serves in each version. */
+
 import { isIPv4 } from 'node:net';
 import { ownDevicesOf, rootDeviceOf } from '../disk/device-names.ts';
 import { volumesOf } from '../disk/volume-disks.ts';
+import { guestUuidOf } from '../guest-identity.ts';
 import type { Server } from '../records.ts';
 import { groupNamesOf } from '../server/server-ports.ts';
 import { type Instance, since, userDataOf } from './instance.ts';
@@ -45,7 +47,7 @@ export const ec2MetaData = ({ server, ports, zone }: Instance, version: string):
     'ami-launch-index': server.launchIndex,
     // Nova's value, literally.
     'ami-manifest-path': 'FIXME',
-    'instance-id': ec2IdOf('i', server.id),
+    'instance-id': ec2IdOf('i', guestUuidOf(server)),
     hostname: hostName,
     'local-ipv4':
       ports.flatMap(({ fixedIps }) => fixedIps).find(({ address }) => isIPv4(address))?.address ?? '',

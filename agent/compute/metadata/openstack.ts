@@ -1,4 +1,5 @@
 /** Metadata in OpenStack's form: https://docs.openstack.org/nova/latest/user/metadata.html */
+import { guestUuidOf, serialOf } from '../guest-identity.ts';
 import { pluggedDisksOf } from '../host/description.ts';
 import { type Documents, type Instance, since, userDataOf } from './instance.ts';
 import { networkDataOf } from './network-data.ts';
@@ -27,7 +28,7 @@ const devicesOf = ({ server, ports }: Instance, version: string): object[] => {
   }));
   const disks = pluggedDisksOf(server).map((disk) => ({
     type: 'disk',
-    serial: disk.storage === 'volume' ? disk.volumeId : disk.id,
+    serial: serialOf(disk),
     tag: disk.tag,
   }));
   return [...nics, ...disks].flatMap(({ tag, ...device }) =>
@@ -36,7 +37,7 @@ const devicesOf = ({ server, ports }: Instance, version: string): object[] => {
 };
 
 const metaDataOf = ({ server, zone, seed }: Instance, version: string): object => ({
-  uuid: server.id,
+  uuid: guestUuidOf(server),
   name: server.name,
   hostname: server.hostName,
   launch_index: server.launchIndex,

@@ -2,6 +2,7 @@
  * A server's record as a restored cluster gets it. Pure. The server is being evacuated from `backupHost`, which is on no
  * roster, so failover finds it a host as soon as one has room, and shows why if none has.
  */
+import { serialOf } from '../guest-identity.ts';
 import {
   defaultDiskId,
   disksOf,
@@ -12,6 +13,7 @@ import {
 import { abortMove, beginEvacuation, endMove, isLeaving, vmStateFor } from '../move/transitions.ts';
 import { backupHost } from '../place/server-zone.ts';
 import type { Server } from '../records.ts';
+import { wasRunning } from '../rewind/same-machine.ts';
 import { endTask, failTask, isBusy } from '../server/outcomes.ts';
 import { failed } from '../server/server-state.ts';
 
@@ -50,7 +52,14 @@ const remade = (disk: OwnDisk, sources: ServerSources): OwnDisk | undefined => {
   if (disk.role === 'rescue' || !(isNew || (disk.role === 'swap' && disk.state === 'attached')))
     return undefined;
   const origin = isNew ? disk.origin : ({ kind: 'blank' } as const);
-  return { ...disk, id: sources.newId(), storage: 'replicated', state: 'attaching', origin };
+  return {
+    ...disk,
+    id: sources.newId(),
+    serial: serialOf(disk),
+    storage: 'replicated',
+    state: 'attaching',
+    origin,
+  };
 };
 
 export const restoredServer = (saved: Server, sources: ServerSources): RestoredServer => {
@@ -83,7 +92,15 @@ export const restoredServer = (saved: Server, sources: ServerSources): RestoredS
     }
     const id = disk.id === defaultDiskId ? sources.newId() : disk.id;
     adopted.set(id, savedId);
-    return [{ ...disk, id, storage: 'replicated', state: disk.state === 'kept' ? 'kept' : 'attached' }];
+    return [
+      {
+        ...disk,
+        id,
+        ...(id !== disk.id && { serial: serialOf(disk) }),
+        storage: 'replicated',
+        state: disk.state === 'kept' ? 'kept' : 'attached',
+      },
+    ];
   };
   const disks = disksOf(quiet).flatMap((disk) => (disk.storage === 'volume' ? volume(disk) : own(disk)));
 
@@ -106,7 +123,7 @@ export const restoredServer = (saved: Server, sources: ServerSources): RestoredS
     notes.push(['missing', 'A backup holds no memory, so it is stopped.']);
 
   const mode = saved.mode === 'shelved' ? saved.mode : undefined;
-  const runs = saved.wanted === 'running' && !sources.keepsStopped && (saved.mode ?? 'rescued') === 'rescued';
+  const runs = wasRunning(saved) && !sources.keepsStopped;
   const wanted: Server = {
     ...quiet,
     disks,

@@ -1,9 +1,11 @@
 /** A new server from a saved one and the content of its disks, by the saga that creates every server. */
+
 import { ShoalError } from '../../../proto/error.ts';
 import { newUuid } from '../../../proto/ids.ts';
 import { deadline } from '../../base/deadline.ts';
 import type { Sagas } from '../../flow/port.ts';
 import type { Images } from '../../image/port.ts';
+import type { Formats } from '../../membership/formats.ts';
 import type { Members } from '../../membership/port.ts';
 import { requireRoom } from '../../membership/storage-room.ts';
 import type { NicPlan } from '../../network/port.ts';
@@ -11,6 +13,7 @@ import type { Runtime } from '../../runtime/ports.ts';
 import type { Caller, Volumes } from '../../volume/port.ts';
 import type { VolumePlan } from '../disk/boot-volumes.ts';
 import { asNovaQuotaError, findVolume } from '../disk/volume-disks.ts';
+import { inheritedSerial, keepsGuestIdentity, serialOf } from '../guest-identity.ts';
 import { type OwnDisk, pluggedDisksOf } from '../host/description.ts';
 import { recordTimeoutMs } from '../limits.ts';
 import type { ServerQuota } from '../quota/server-quota.ts';
@@ -21,11 +24,13 @@ import { firmwareOf } from '../server/firmware-rows.ts';
 import type { Recordings } from '../server/recordings.ts';
 import { badRequestOn, type Ports } from '../server/server-ports.ts';
 import { hostNameOf } from '../server/server-request.ts';
+import { machineNotes, requireChoices, sameMachine } from './same-machine.ts';
 import type { SavedNic, ServerCopy } from './saved-server.ts';
 
 export interface CopyParts {
   readonly runtime: Runtime;
   readonly members: Members;
+  readonly formats: Pick<Formats, 'level'>;
   readonly records: Records;
   readonly sagas: Sagas;
   readonly recordings: Recordings;
@@ -37,7 +42,7 @@ export interface CopyParts {
 
 const pollMs = 250;
 
-const planDisks = ({ name, saved, disks: contents, volumeIds }: ServerCopy) => {
+const planDisks = ({ formats }: CopyParts, { name, saved, disks: contents, volumeIds }: ServerCopy) => {
   const own: OwnDisk[] = [];
   const copies: NonNullable<CreateState['copies']>[number][] = [];
   const volumes: VolumePlan[] = [];
@@ -45,12 +50,13 @@ const planDisks = ({ name, saved, disks: contents, volumeIds }: ServerCopy) => {
     const { role, tag } = disk;
     const volumeId = disk.storage === 'volume' && volumeIds?.[disk.volumeId];
     if (volumeId) {
-      const { deleteOnTermination, isOnBootBus } = disk;
+      const { deleteOnTermination, device, isOnBootBus } = disk;
       volumes.push({
         volumeId,
         role: role === 'root' ? role : 'data',
         deleteOnTermination,
         tag,
+        device,
         isOnBootBus,
       });
       continue;
@@ -64,7 +70,13 @@ const planDisks = ({ name, saved, disks: contents, volumeIds }: ServerCopy) => {
     if (!source) continue;
     if (disk.storage !== 'volume') {
       const id = newUuid();
-      own.push({ ...disk, id, storage: 'replicated', state: 'attached' });
+      own.push({
+        ...disk,
+        id,
+        ...(keepsGuestIdentity(formats) && { serial: serialOf(disk) }),
+        storage: 'replicated',
+        state: 'attached',
+      });
       copies.push({ diskId: id, source });
       continue;
     }
@@ -75,7 +87,13 @@ const planDisks = ({ name, saved, disks: contents, volumeIds }: ServerCopy) => {
       device: disk.device,
       isOnBootBus: disk.isOnBootBus,
       create: {
-        source: { kind: 'saved', saved: volume, disk: source },
+        source: {
+          kind: 'saved',
+          saved: volume,
+          disk: source,
+          serial: inheritedSerial(formats, volume, disk),
+          isReadOnly: disk.isReadOnly,
+        },
         name: volume.name ? `${name}-${volume.name}`.slice(0, 255) : name,
       },
     });
@@ -89,11 +107,17 @@ const planNics = async (
   nics: readonly SavedNic[],
 ): Promise<NicPlan[]> => {
   const plans: NicPlan[] = [];
-  for (const { securityGroupIds, networkId, portId, isClosed } of nics) {
+  for (const { securityGroupIds, networkId, portId, isClosed, macAddress } of nics) {
     const planned = await ports
       .plan(caller, [portId ? { portId } : { networkId }], securityGroupIds)
       .catch(badRequestOn('NOT_FOUND'));
-    plans.push(...planned.map((plan) => ({ ...plan, ...(isClosed && { isClosed }) })));
+    plans.push(
+      ...planned.map((plan) => ({
+        ...plan,
+        ...(isClosed && { isClosed }),
+        ...(macAddress && { macAddress }),
+      })),
+    );
   }
   return plans;
 };
@@ -112,7 +136,10 @@ export const checkCopy = async (parts: CopyParts, caller: Caller, saved: Server)
   await parts.serverQuota.preview([
     { ...saved, id: newUuid(), projectId: caller.projectId, userId: caller.userId },
   ]);
-  return now ? [] : [`Its flavor ${flavor.name} is gone. It has the size that it had.`];
+  return [
+    ...(now ? [] : [`Its flavor ${flavor.name} is gone. It has the size that it had.`]),
+    ...machineNotes(parts.formats, saved),
+  ];
 };
 
 /** An installer's images are often deleted while the server lives on. Its copy then lacks those CDs. */
@@ -128,9 +155,13 @@ const planCopy = async (parts: CopyParts, caller: Caller, copy: ServerCopy): Pro
   const { id, name, saved } = copy;
   const hardware = await hardwareForCopy(parts, saved.record);
   const { image, flavor, key, metadata, description = null, tags = [], diskConfig } = saved.record;
-  const { own, copies, volumes } = planDisks(copy);
+  const { own, copies, volumes } = planDisks(parts, copy);
   const nics = await planNics(parts, caller, copy.nics ?? saved.nics);
   const nowMs = parts.runtime.clock.wallMs();
+  const portIds = nics.map(({ portId }) => portId);
+  const isSameMachine = keepsGuestIdentity(parts.formats);
+  // Under a new instance id the guest would run it again, and first-boot scripts format disks.
+  const userData = isSameMachine && !copy.isNewInstance ? saved.boot.userData : null;
   const server: Server = {
     ...{ id, name, projectId: caller.projectId, userId: caller.userId, hostName: hostNameOf(name, id) },
     ...{ image, flavor, hardware, key, metadata, description, tags, diskConfig, disks: own },
@@ -140,17 +171,19 @@ const planCopy = async (parts: CopyParts, caller: Caller, copy: ServerCopy): Pro
     rebuiltAtMs: saved.record.rebuiltAtMs ?? saved.record.createdAtMs,
     // The guest may mount its disks by name.
     ...(saved.record.ownDevices && { ownDevices: saved.record.ownDevices }),
-    bootPortIds: nics.map(({ portId }) => portId),
+    bootPortIds: portIds,
     hasConfigDrive: saved.record.hasConfigDrive !== false || nics.length === 0,
-    hasUserData: saved.boot.userData !== null,
+    hasUserData: userData !== null,
     ...(volumes.length > 0 && { builder: parts.members.self }),
     ...{ needsAdmission: true, availabilityZone: null, groupId: null, host: null, epoch: 0, fault: null },
     wanted: 'running',
     vmState: 'building',
     taskState: 'scheduling',
+    ...(isSameMachine && sameMachine(copy, portIds)),
   };
   const boot = {
     ...saved.boot,
+    userData,
     adminPassword: saved.boot.adminPassword || drawPassword(parts.runtime.chance),
   };
   return {
@@ -181,6 +214,7 @@ export const copyServer = async (
   signal?: AbortSignal,
 ): Promise<void> => {
   if (await parts.records.servers.get(caller.projectId, copy.id)) return;
+  requireChoices(parts.formats, copy);
   await checkCopy(parts, caller, copy.saved.record);
   const state = await planCopy(parts, caller, copy);
   const requests = (state.volumes ?? []).flatMap(({ create }) => create ?? []);

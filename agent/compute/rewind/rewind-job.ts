@@ -1,7 +1,10 @@
 /** Rewinds a server's disks, on its host. Any step may be repeated, also by the server's next host. */
+
 import { ShoalError } from '../../../proto/error.ts';
 import type { VolumeRewinds } from '../../volume/port.ts';
 import type { RewindJob } from '../action/job.ts';
+import { volumesOf } from '../disk/volume-disks.ts';
+import { keepsGuestIdentity } from '../guest-identity.ts';
 import { pluggedDisksOf, type ServerDisk } from '../host/description.ts';
 import { releaseExports } from '../host/machine-disks.ts';
 import type { MachineParts } from '../host/machines.ts';
@@ -10,6 +13,7 @@ import { bootKey, type Server } from '../records.ts';
 import { changeServer, isStillHere } from '../server/change-server.ts';
 import { failTask } from '../server/outcomes.ts';
 import { failed } from '../server/server-state.ts';
+import { withSavedDevices } from './rewind-plan.ts';
 import type { SavedServer } from './saved-server.ts';
 
 /** Keeps the present as the job's undo point unless the server is half rewound, and reads the job's point. Idempotent. */
@@ -78,8 +82,12 @@ export const runRewind = async (
   await stopMachine(parts, server);
   const saved = await parts.prepareRewind(server, job);
   await growToFit(parts, job);
-  if (!(await changeServer(parts.records, server, isSameJob, (now) => ({ ...now, isHalfRewound: true }))))
-    throw lost;
+  const begun = await changeServer(parts.records, server, isSameJob, (now) => ({
+    ...(keepsGuestIdentity(parts.formats) ? withSavedDevices(now, saved.record) : now),
+    isHalfRewound: true,
+  }));
+  if (!begun) throw lost;
+  for (const disk of volumesOf(begun)) await parts.attachments.rename(begun, disk);
   for (const disk of pluggedDisksOf(server)) {
     const source = job.disks.find(({ diskId }) => diskId === disk.id)?.source;
     if (source) await parts.disks.revert(source, { into: disk.id, confirm: () => confirm(disk) });

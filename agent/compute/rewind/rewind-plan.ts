@@ -1,10 +1,15 @@
 /** How a rewind changes a server's record, and which of its disks get which content. Pure. */
+
 import { ShoalError } from '../../../proto/error.ts';
+import { bootPrefixOf, freeName, virtioPrefix } from '../../hypervisor/disk-names.ts';
 import type { RewindJob } from '../action/job.ts';
 import { withoutMode } from '../action/transitions.ts';
-import { labelOf } from '../disk/device-names.ts';
+import { labelOf, ownDevicesOf } from '../disk/device-names.ts';
+import { volumesOf } from '../disk/volume-disks.ts';
+import { serialOf, withFreeSerial } from '../guest-identity.ts';
 import { disksOf, hasLocalDisks, pluggedDisksOf, type ServerDisk } from '../host/description.ts';
 import type { Server } from '../records.ts';
+import { wasRunning } from './same-machine.ts';
 import type { DiskContents, SavedServer } from './saved-server.ts';
 
 export interface RewindPlan {
@@ -69,14 +74,38 @@ export const planRewind = (server: Server, saved: SavedServer, contents: DiskCon
   return { disks, notes };
 };
 
+/** Gives the disks the serials and the order that they had. A volume that came later gives way. */
+export const withSavedDevices = (server: Server, saved: Server): Server => {
+  const then = new Map(pluggedDisksOf(saved).map((disk) => [keyOf(saved, disk), disk]));
+  const ownDevices = ownDevicesOf(saved);
+  const placed = new Map<string, ServerDisk>();
+  for (const disk of pluggedDisksOf(server)) {
+    const old = then.get(keyOf(server, disk));
+    if (old)
+      placed.set(disk.id, {
+        ...disk,
+        ...(serialOf(old) !== serialOf(disk) && { serial: serialOf(old) }),
+        ...(old.storage === 'volume' && { device: old.device }),
+      });
+  }
+  for (const disk of volumesOf(server).filter(({ id }) => !placed.has(id))) {
+    const disks = [...placed.values()];
+    const taken = [...Object.values(ownDevices), ...volumesOf({ disks }).map(({ device }) => device)];
+    const prefix = disk.isOnBootBus ? bootPrefixOf(saved) : virtioPrefix;
+    const device = taken.includes(disk.device) ? freeName(prefix, taken) : disk.device;
+    placed.set(disk.id, withFreeSerial({ ...disk, device }, disks));
+  }
+  return { ...server, ownDevices, disks: disksOf(server).map((disk) => placed.get(disk.id) ?? disk) };
+};
+
+/** A server keeps its power state. One in ERROR has none, and gets that of the point. */
+export const powerAfterRewind = ({ vmState }: Server, { record }: SavedServer): RewindJob['wanted'] =>
+  vmState === 'stopped' || (vmState === 'error' && !wasRunning(record)) ? 'stopped' : 'running';
+
 /** Until the job is done the server is wanted stopped, so that no host starts it with only some disks rewound. */
-export const beginRewind = (
-  server: Server,
-  job: Omit<RewindJob, 'kind' | 'wanted'>,
-  nowMs: number,
-): Server => ({
+export const beginRewind = (server: Server, job: Omit<RewindJob, 'kind'>, nowMs: number): Server => ({
   ...server,
-  job: { kind: 'rewind', ...job, wanted: server.vmState === 'stopped' ? 'stopped' : 'running' },
+  job: { kind: 'rewind', ...job },
   wanted: 'stopped',
   taskState: 'rebuilding',
   rewoundAtMs: nowMs,

@@ -5,6 +5,9 @@ import type { Server, ServerBoot } from '../records.ts';
 import type { SavedFirmware } from '../server/firmware-rows.ts';
 
 export interface SavedNic {
+  /** Of the port that the server had. Absent, like the next, in what was saved before format 10. */
+  readonly id?: string;
+  readonly macAddress?: string;
   readonly networkId: string;
   readonly securityGroupIds: readonly string[];
   /** It has port security and no group, so it lets nothing through. */
@@ -26,7 +29,14 @@ export interface SavedServer extends SavedFirmware {
 /** The content of a server's disks, by the id that each has in `record.disks`. */
 export type DiskContents = Readonly<Record<string, SnapshotRef>>;
 
-export interface ServerCopy {
+export interface CopyChoices {
+  /** It is not started, even if the saved server was running. */
+  readonly keepsStopped?: boolean | undefined;
+  /** Its guest sees the copy's own id as its instance id, and gets no user data. */
+  readonly isNewInstance?: boolean | undefined;
+}
+
+export interface ServerCopy extends CopyChoices {
   /** A fresh UUID. If that server exists, nothing else is created. */
   readonly id: string;
   readonly name: string;

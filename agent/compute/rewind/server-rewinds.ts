@@ -14,7 +14,13 @@ import { isUuid } from '../server/server-request.ts';
 import { type Asker, listAction, requireAllowed, type SubmitParts, submit } from '../server/submit.ts';
 import { type CopyParts, checkCopy, copyServer } from './copy-server.ts';
 import type { PrepareRewind } from './rewind-job.ts';
-import { beginRewind, localDisksProblem, planRewind, withoutReplacements } from './rewind-plan.ts';
+import {
+  beginRewind,
+  localDisksProblem,
+  planRewind,
+  powerAfterRewind,
+  withoutReplacements,
+} from './rewind-plan.ts';
 import type { DiskContents, SavedServer, ServerCopy } from './saved-server.ts';
 
 interface ServerRewind {
@@ -24,6 +30,7 @@ interface ServerRewind {
   readonly saved: SavedServer;
   /** Only of disks that the server's project owns. */
   readonly disks: DiskContents;
+  readonly keepsStopped?: boolean | undefined;
 }
 
 export interface ServerRewinds {
@@ -70,7 +77,9 @@ export const openServerRewinds = (
         record,
         boot: boot ?? { userData: null, adminPassword: '' },
         ...firmwareOf(firmware?.saved ?? {}),
-        nics: ports.map(({ networkId, securityGroupIds, portSecurity }) => ({
+        nics: ports.map(({ id, macAddress, networkId, securityGroupIds, portSecurity }) => ({
+          id,
+          macAddress,
           networkId,
           securityGroupIds,
           ...(portSecurity && securityGroupIds.length === 0 && { isClosed: true }),
@@ -79,7 +88,7 @@ export const openServerRewinds = (
       };
     },
 
-    async begin(asker, seen, { pointId, undoPointId, saved, disks: contents }) {
+    async begin(asker, seen, { pointId, undoPointId, saved, disks: contents, keepsStopped }) {
       requireAllowed(parts.members, asker, seen, 'rewind');
       const problem = localDisksProblem(seen);
       if (problem) throw new ShoalError('CONFLICT', problem);
@@ -90,7 +99,8 @@ export const openServerRewinds = (
       await submit(parts, seen, { asker, action: 'rewind' }, (server) => {
         if (!isDeepStrictEqual(server.disks, seen.disks))
           throw new ShoalError('CONFLICT', `Cannot rewind server ${seen.id}: its disks have just changed`);
-        return beginRewind(withoutReplacements(server), { pointId, undoPointId, disks }, nowMs);
+        const wanted = keepsStopped ? 'stopped' : powerAfterRewind(server, saved);
+        return beginRewind(withoutReplacements(server), { pointId, undoPointId, disks, wanted }, nowMs);
       });
       return notes;
     },

@@ -44,9 +44,12 @@ export const qemuArguments = (
   machine: QemuDefinition,
   devices: readonly Component[],
 ): string[] => [
-  ...['-name', `guest=${machine.id}`, '-uuid', machine.id],
+  ...['-name', `guest=${machine.id}`, '-uuid', machine.guestUuid ?? machine.id],
   // cloud-init asks the metadata service only on a machine with this product name.
-  ...['-smbios', `type=1,manufacturer=shoal,product=OpenStack Nova,serial=${machine.id}`],
+  ...[
+    '-smbios',
+    `type=1,manufacturer=shoal,product=OpenStack Nova,serial=${machine.guestUuid ?? machine.id}`,
+  ],
   ...[
     '-machine',
     machine.machineType ?? machine.hardware?.chipset ?? 'pc',

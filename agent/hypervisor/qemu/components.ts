@@ -1,7 +1,7 @@
 /** Disks and NICs as lists of QEMU objects, described once for both the command line and hot-plug. Pure. */
 import { firstSharedFd } from '../confine/launcher.ts';
 import { allDisksOf } from '../devices.ts';
-import { bootBusDisksOf, configDriveId } from '../disk-names.ts';
+import { bootBusDisksOf, configDriveId, serialCharsMax } from '../disk-names.ts';
 import { nbdReconnectSeconds } from '../limits.ts';
 import { diskSocketFile, machineFiles } from '../machine-folder.ts';
 import type { Disk, Hardware, MachineDefinition, Nic, UserLink } from '../port.ts';
@@ -159,7 +159,7 @@ export const rawNode = (disk: Disk, file: object | string): object => ({
 
 export const diskComponents = (machine: QemuDefinition, disk: Disk, io: DiskIo): Component[] => {
   const properties = {
-    serial: (disk.serial ?? disk.id).slice(0, 20),
+    serial: (disk.serial ?? disk.id).slice(0, serialCharsMax),
     ...(disk.id === machine.disks[0]?.id && { bootindex: 1 }),
   };
   const [slot, place] = [slotOf(machine, disk), placeOf(machine, disk)];

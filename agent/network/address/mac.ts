@@ -39,6 +39,9 @@ const findFreeMac = async (tx: Transaction): Promise<string> => {
   throw conflict('MacAddressGenerationFailure', 'Cannot find a free MAC address.');
 };
 
+export const isMacFree = async (tx: Transaction, networkId: string, mac: string): Promise<boolean> =>
+  !(await networksUsing(tx, mac)).includes(networkId);
+
 export const claimMac = async (tx: Transaction, networkId: string, wanted?: string): Promise<string> => {
   const mac = wanted === undefined ? await findFreeMac(tx) : parseMac(wanted);
   const users = await networksUsing(tx, mac);

@@ -33,7 +33,7 @@ export const createPort = async (
     tx,
     await admitResource(tx, caller, 'port', body),
     network.id,
-    body.mac_address,
+    trusted.macAddress ?? body.mac_address,
   );
   const port = await applyPortBody(tx, caller, { ...draft, portSecurity: network.portSecurity }, body);
   const securityGroupIds =

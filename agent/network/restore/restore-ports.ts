@@ -16,7 +16,7 @@ import { forwardAgain } from './restore-forwardings.ts';
 import { groupFor, isUsableAs, networkFor } from './restore-networks.ts';
 import { type NetworkRestore, refusal } from './saved-network.ts';
 
-/** Of a server that was deleted during the backup, only the network and the groups are known. */
+/** Of a server that was deleted during the backup, little more than the network and the groups is known. */
 export type SavedPort = Pick<PortRecord, 'networkId' | 'securityGroupIds'> & Partial<PortRecord>;
 
 /** In the order of the guest's NICs. */
@@ -164,12 +164,13 @@ export const restoreNic = async (
   id: string,
   notes: string[],
 ): Promise<
-  (Pick<PortRecord, 'networkId' | 'securityGroupIds'> & { readonly portId: string }) | undefined
+  | (Pick<PortRecord, 'networkId' | 'securityGroupIds' | 'macAddress'> & { readonly portId: string })
+  | undefined
 > => {
   const original = saved.id === undefined ? undefined : await ports.get(work.store.reader(), saved.id);
   const isFree = original?.projectId === work.caller.projectId && original.deviceId === '';
   const port = isFree ? original : await makePort(work, saved, id, notes);
   if (!port) return undefined;
   await associateAgain(work, saved.id, port, notes);
-  return { portId: port.id, networkId: port.networkId, securityGroupIds: [] };
+  return { portId: port.id, networkId: port.networkId, macAddress: port.macAddress, securityGroupIds: [] };
 };

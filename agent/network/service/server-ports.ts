@@ -1,6 +1,7 @@
 /** The ports of servers, for Compute. */
 
 import { parseIp } from '../address/ip.ts';
+import { isMacFree } from '../address/mac.ts';
 import { badRequest, conflict } from '../errors.ts';
 import { getNetwork, getOwned } from '../model/access.ts';
 import { ports } from '../model/collections.ts';
@@ -82,8 +83,15 @@ const attach = async (
       security_groups: [...new Set(nic.securityGroupIds)],
     }),
   };
+  const { macAddress } = nic;
+  const inherited = macAddress && (await isMacFree(tx, nic.networkId, macAddress)) && { macAddress };
   return checkOutside(
-    await createPort(tx, caller, body, { ...fieldsOf(binding), id: nic.portId, deleteOnRelease: true }),
+    await createPort(tx, caller, body, {
+      ...fieldsOf(binding),
+      ...inherited,
+      id: nic.portId,
+      deleteOnRelease: true,
+    }),
   );
 };
 

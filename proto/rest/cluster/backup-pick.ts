@@ -24,6 +24,10 @@ const PickRequest = Type.Object(
     as: Type.Optional(Type.String({ minLength: 1, maxLength: 255 })),
     /** For admins: the project that gets it. Default: the one that had it. */
     into: Name,
+    /** For a server or a project: start no server. Default: those start that were running. */
+    stopped: Type.Optional(Type.Boolean()),
+    /** For a server or a project: the guest gets a new instance id and no user data. */
+    newInstance: Type.Optional(Type.Boolean()),
   },
   { additionalProperties: false },
 );

@@ -54,6 +54,10 @@ const Rewind = Type.Object(
     as: Type.Optional(
       Type.String({ maxLength: 255, pattern: '^[^\\s\\x00-\\x1f]([^\\x00-\\x1f]*[^\\s\\x00-\\x1f])?$' }),
     ),
+    /** For a server: leave it, or its copy, stopped. */
+    stopped: Type.Optional(Type.Boolean()),
+    /** For a server's copy: the guest gets a new instance id and no user data. */
+    newInstance: Type.Optional(Type.Boolean()),
   },
   Strict,
 );

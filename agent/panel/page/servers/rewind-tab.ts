@@ -23,7 +23,7 @@ const rewindAction = (server: Server, point: RestorePoint): Action => {
   const asCopy = {
     value: 'copy',
     label: 'Make a new server',
-    detail: `It gets new addresses, and ${server.name} is left alone.`,
+    detail: `It gets new addresses and a new instance id, and ${server.name} is left alone.`,
   };
   return {
     label: 'Rewind',
@@ -35,7 +35,7 @@ const rewindAction = (server: Server, point: RestorePoint): Action => {
         ],
         submitLabel: 'Rewind',
         async submit({ as }) {
-          const body = { to: point.id, as: as || undefined };
+          const body = { to: point.id, ...(as && { as, newInstance: true }) };
           const { notes } = await cluster.call('POST /servers/:id/rewind', { id: server.id, body });
           showSuccess([as ? `Creating ${as}.` : `Rewinding ${server.name}.`, ...notes].join(' '));
         },

@@ -92,7 +92,8 @@ const VolumePage = ({ id }: { readonly id: string }): Children => {
       facts({
         Size: gibibytes(volume.size),
         'Attached to': attachments(volume, servers),
-        'In the guest': volume.attachments.length > 0 && mono(`/dev/disk/by-id/virtio-${id.slice(0, 20)}`),
+        'In the guest, unless restored':
+          volume.attachments.length > 0 && mono(`/dev/disk/by-id/virtio-${id.slice(0, 20)}`),
         Bootable: volume.bootable === 'true' ? 'Yes' : 'No',
         Created: dateTime(volume.created_at),
         ID: mono(id),
