@@ -210,6 +210,7 @@ repair run
 repair disk 6f1c0b9e-3a52-4d7e-9c41-2b8f5e7a1d03 --accept-data-loss
 scrub status
 scrub run
+clock accept
 backup target add offsite --url s3://backups/shoal --endpoint https://s3.example.com --credentials-file s3.env --key-file recovery.key
 backup target add nas --url /mnt/nas/shoal --key-file recovery.key --every 6h --bucket photos
 backup target list

@@ -5,6 +5,7 @@ import { adminCommands } from './command/admin.ts';
 import { agentCommands } from './command/agent.ts';
 import { alertCommands } from './command/alert.ts';
 import { backupCommands } from './command/backup.ts';
+import { clockCommands } from './command/clock.ts';
 import { completionCommand } from './command/completion.ts';
 import { configCommands } from './command/config.ts';
 import { devCommands } from './command/dev.ts';
@@ -63,6 +64,7 @@ const groups = {
     configCommands,
     layoutCommands,
     repairCommands,
+    clockCommands,
     backupCommands,
     eventCommands,
     identityCommands,

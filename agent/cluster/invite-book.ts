@@ -2,13 +2,15 @@
  * The cluster's record of invites. Each invite is one register, so its uses are counted exactly whichever hosts are asked.
  * An index lists the ids. It is written first and cleared last, so a usable invite is always listed. Tokens are not stored.
  */
+
 import { ShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
 import type { Invite } from '../../proto/rest/cluster/invite.ts';
 import { mapLimit } from '../base/map-limit.ts';
 import type { IssuedInvite } from '../peer/join/invites.ts';
 import type { JoinHooks } from '../peer/join/join-host.ts';
-import type { Clock } from '../runtime/ports.ts';
+import { hasPassed, latestMs, noteDeleted } from '../runtime/deletion.ts';
+import type { Clock, Runtime } from '../runtime/ports.ts';
 import type { Entry, Tables } from '../table/port.ts';
 
 interface InviteRow {
@@ -68,10 +70,12 @@ const withUser = (row: InviteRow | undefined, hostId: HostId): InviteRow => {
   return row.usedBy ? { ...row, alsoUsedBy: [...users.slice(1), hostId] } : { ...row, usedBy: hostId };
 };
 
-export const openInviteBook = (world: {
-  readonly tables: Pick<Tables, 'registers'>;
-  readonly clock: Pick<Clock, 'wallMs'>;
-}): InviteBook => {
+export const openInviteBook = (
+  world: Pick<Runtime, 'onDeleted'> & {
+    readonly tables: Pick<Tables, 'registers'>;
+    readonly clock: Pick<Clock, 'wallMs'>;
+  },
+): InviteBook => {
   const { clock } = world;
   const invites = world.tables.registers<InviteRow>({ name: 'invite', wide: true });
 
@@ -94,7 +98,7 @@ export const openInviteBook = (world: {
     },
     async consume(inviteId, hostId) {
       const row = await invites.change(inviteId, '', (current) => withUser(current, hostId));
-      return { expiresAtMs: row?.hostLifeMs ? Math.floor(clock.wallMs() + row.hostLifeMs) : null };
+      return { expiresAtMs: row?.hostLifeMs ? Math.floor(latestMs(clock) + row.hostLifeMs) : null };
     },
     async check(inviteId) {
       if (!(await invites.get(inviteId, ''))) throw revoked();
@@ -104,7 +108,10 @@ export const openInviteBook = (world: {
     },
     async list() {
       const found = await mapLimit(readIndex(), readsAtOnce, async ({ sortKey: inviteId, row }) => {
-        if (row.expiresAtMs <= clock.wallMs()) await remove(inviteId);
+        if (hasPassed(clock, row.expiresAtMs)) {
+          await remove(inviteId);
+          noteDeleted(world, 'invite.expire', viewOf(inviteId, row).id);
+        }
         const current = await invites.get(inviteId, '');
         return current ? [viewOf(inviteId, current)] : [];
       });

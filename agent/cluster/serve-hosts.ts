@@ -9,6 +9,7 @@ import { actorOf, principalOf } from '../http/port.ts';
 import type { Member, Members } from '../membership/port.ts';
 import type { RosterChanges } from '../peer/roster/roster-changes.ts';
 import type { RingOperator } from '../ring/ring-operator.ts';
+import { latestMs } from '../runtime/deletion.ts';
 import type { Clock } from '../runtime/ports.ts';
 import type { DirectoriesOf } from './host-directories.ts';
 import { beginMaintenance, type MaintenanceParts, movesOf } from './host-maintenance.ts';
@@ -208,7 +209,7 @@ export const serveHosts = (parts: HostParts): void => {
       request.record(drained ? 'host.drain' : 'host.undrain', hostId, undefined, 'accepted');
     }
     if (seconds !== undefined) {
-      const expiresAtMs = seconds === null ? null : Math.floor(clock.wallMs() + seconds * 1_000);
+      const expiresAtMs = seconds === null ? null : Math.floor(latestMs(clock) + seconds * 1_000);
       await roster.expire(hostId, expiresAtMs);
       request.record('host.expire', hostId, { expiresAtMs });
     }

@@ -122,7 +122,7 @@ export const openCore = async (node: Node): Promise<Core> => {
         ]
       : [],
   );
-  const invites = openInviteBook({ tables, clock: runtime.clock });
+  const invites = openInviteBook({ ...runtime, tables });
   const { keyring, keys } = openHostKeys(node, { rpc, members, formats, tables }, invites);
   const ownChunks = join(directory, 'chunks');
   await makeFolder(ownChunks);

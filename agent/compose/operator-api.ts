@@ -7,6 +7,7 @@ import { serveState } from '../cluster/host-state.ts';
 import { startHostUsage } from '../cluster/host-usage.ts';
 import { serveOperator } from '../cluster/operator.ts';
 import { serveProjects } from '../cluster/project/serve-projects.ts';
+import { serveClock } from '../cluster/serve-clock.ts';
 import { serveInvites } from '../cluster/serve-invites.ts';
 import { serveSettings } from '../cluster/serve-settings.ts';
 import { startWaitingDisks } from '../cluster/waiting-disks.ts';
@@ -69,6 +70,7 @@ export const openOperatorApi = (
     isReady,
   });
   core.alerts.start(askHealth);
+  serveClock(http, core.clockWatch, runtime.clock);
   serveAlerts(http, core.alerts);
   const waitingDisks = startWaitingDisks({ ...core, http, disks });
   core.closing('waiting disks', waitingDisks.stop);

@@ -7,8 +7,10 @@
  * An undo has no way out but to succeed, so it is tried until it does (rejected: giving up after some tries, which
  * would turn a quorum lost for a minute into a leak for ever).
  */
+
 import { asShoalError, type ErrorCode, errorTable, isTransient, ShoalError } from '../../proto/error.ts';
 import { backoffMs } from '../base/backoff.ts';
+import { earliestMs } from '../runtime/deletion.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import type { KeyValue } from '../store/key-value.ts';
 import {
@@ -138,7 +140,7 @@ export const openSagas = (parts: {
       .list()
       .filter(({ record }) => record.phase === 'done')
       .sort((a, b) => b.record.finishedAtMs - a.record.finishedAtMs);
-    const cutMs = clock.wallMs() - finishedKeptMs;
+    const cutMs = earliestMs(clock) - finishedKeptMs;
     const old = done.filter(({ record }, place) => place >= finishedKeptMax || record.finishedAtMs < cutMs);
     if (old.length > 0) await store.forget(old.map(({ id }) => id));
   };

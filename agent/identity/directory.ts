@@ -162,7 +162,7 @@ export const openDirectory = ({
   const rules = openInferences({ tables });
   const credentials = openCredentials({ tables });
   const trusts = openTrusts({ tables, clock: runtime.clock });
-  const revocations = openRevocations({ tables, clock: runtime.clock });
+  const revocations = openRevocations({ ...runtime, tables });
   const configs: Registers<DomainConfig> = tables.registers({ name: 'identity.domain-config' });
 
   const domain = (id: string) => records.domains.get(everywhere, id);

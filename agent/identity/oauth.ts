@@ -3,11 +3,13 @@
  * own roles, and the consumer exchanges it for an access token. That one is kept as an application credential of the
  * user (its secret as it is, signatures need it), so all that bounds and ends those holds for it too.
  */
+
 import { hasCode, ShoalError } from '../../proto/error.ts';
 import { newHexId } from '../../proto/ids.ts';
 import { hourMs, secondMs } from '../../proto/units.ts';
 import { toHex } from '../base/bytes.ts';
 import { mapLimit } from '../base/map-limit.ts';
+import { earliestMs, hasPassed, noteDeleted } from '../runtime/deletion.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import type { Tables } from '../table/port.ts';
 import { type Collection, openCollection } from './collection.ts';
@@ -105,7 +107,7 @@ export const openOauth = ({
   /** Those that nobody used go when the next one is made. Throws BUSY. */
   const makeRoom = async (): Promise<void> => {
     const all = await requests.list();
-    const dead = all.filter(({ expiresAtMs }) => expiresAtMs <= nowMs());
+    const dead = all.filter(({ expiresAtMs }) => expiresAtMs <= earliestMs(runtime.clock));
     await mapLimit(dead, readsMax, ({ id }) => unlessGone(requests.delete(id)));
     if (all.length - dead.length >= oauthRequestsMax)
       throw new ShoalError(
@@ -122,9 +124,10 @@ export const openOauth = ({
   const dropEnded = async (userId: string): Promise<void> => {
     const rows = await directory.applications.list(userId);
     for (const { id, consumerId, expiresAtMs } of rows)
-      if (consumerId !== undefined && (expiresAtMs ?? 0) <= nowMs()) {
+      if (consumerId !== undefined && hasPassed(runtime.clock, expiresAtMs ?? 0)) {
         await drop(`${userId}/${id}`);
         await given.delete(consumerId, `${userId}/${id}`);
+        noteDeleted(runtime, 'oauth.expire', userId);
       }
   };
 

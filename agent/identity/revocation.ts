@@ -6,8 +6,10 @@
  * Rows are kept by the hour in which the token expires anyway, in 16 parts: whole hours can be swept away later
  * without a list of them.
  */
+
 import { hourMs } from '../../proto/units.ts';
-import type { Clock } from '../runtime/ports.ts';
+import { agreedMs, noteDeleted } from '../runtime/deletion.ts';
+import type { Clock, Runtime } from '../runtime/ports.ts';
 import type { Rows, Tables } from '../table/port.ts';
 import { expiredWindowMs, pageRowsMax } from './limits.ts';
 
@@ -30,7 +32,8 @@ const partOf = (auditId: string): number => (auditId.codePointAt(0) ?? 0) % part
 export const openRevocations = ({
   tables,
   clock,
-}: {
+  onDeleted,
+}: Pick<Runtime, 'onDeleted'> & {
   readonly tables: Tables;
   readonly clock: Clock;
 }): Revocations => {
@@ -42,13 +45,16 @@ export const openRevocations = ({
       (await rows.get(keyOf(auditId, expiresAtMs), auditId)) !== undefined,
     revoke: (auditId, expiresAtMs) => rows.put(keyOf(auditId, expiresAtMs), auditId, { expiresAtMs }),
     async sweep() {
+      const nowMs = agreedMs(clock);
+      if (nowMs === undefined) return;
       // `allow_expired` shall not bring a revoked token back to life; one hour more, as clocks differ.
-      const last = hourOf(clock.wallMs() - expiredWindowMs) - 1;
+      const last = hourOf(nowMs - expiredWindowMs) - 1;
       for (let hour = last - sweptHours; hour < last; hour += 1)
         for (let part = 0; part < partsPerHour; part += 1)
           for (let more = true; more; ) {
             const page = await rows.range(partKey(hour, part), { limit: pageRowsMax });
             for (const { sortKey } of page.entries) await rows.delete(partKey(hour, part), sortKey);
+            noteDeleted({ onDeleted }, 'revocation.expire', 'cluster', page.entries.length);
             more = page.more;
           }
     },

@@ -1,4 +1,5 @@
 /** Cleans up after hosts that died: ends their leases, runs their imports again, and deletes what they wrote. */
+import { agreedMs, noteDeleted } from '../runtime/deletion.ts';
 import { startReconciler } from '../runtime/reconciler.ts';
 import type { LedKeys } from '../table/port.ts';
 import { withoutLease } from './blobs.ts';
@@ -41,9 +42,10 @@ export const startSweeper = (
       for (const { id } of await index.read([lists.unfinished])) {
         signal.throwIfAborted();
         const seen = await records.images.get(imagePartition, id);
-        const nowMs = runtime.clock.wallMs();
-        const hasExpired = seen && withoutExpired(seen, nowMs) !== seen;
+        const nowMs = agreedMs(runtime.clock);
+        const hasExpired = seen && nowMs !== undefined && withoutExpired(seen, nowMs) !== seen;
         const row = hasExpired ? await update(seen.id, (old) => withoutExpired(old, nowMs)) : seen;
+        if (hasExpired) noteDeleted(runtime, 'image.abandon', id);
         if (row && row.status !== 'deleted' && runningTask(row) && !row.importing) imports.run(row.id);
         if (row?.garbage || row?.status === 'deleted') withGarbage.set(row.id, row);
       }

@@ -97,6 +97,8 @@ export const partsReleasedMax = 4;
 
 /** How often a host looks whether a bucket with lifecycle rules waits for its sweep. */
 export const lifecyclePeriodMs = 10 * minuteMs;
+/** While deletion is held, as it is for a moment after every start. */
+export const heldRetryMs = 2_000;
 /** Every host reads the rules of all buckets, and one bucket may have 1,000. So it takes few at a time, and pauses. */
 export const lifecyclePageRows = 8;
 export const lifecycleRulesPerSecond = 5_000;

@@ -12,6 +12,7 @@
 import { ShoalError } from '../../proto/error.ts';
 import { newUuid, type Uuid } from '../../proto/ids.ts';
 import type { Code } from '../../proto/policy.ts';
+import { earliestMs, latestMs } from '../runtime/deletion.ts';
 import { diskClassFor, type StorageClass } from './container/policy.ts';
 import type { Said } from './events/tell.ts';
 import { claimUpload } from './gc/claim.ts';
@@ -86,7 +87,7 @@ export const openObjectRows = (parts: ObjectParts) => {
   };
 
   const seen = ({ row }: { readonly row: ObjectRow | undefined }): ObjectRow | undefined =>
-    row && !isExpired(row, runtime.clock.wallMs()) ? row : undefined;
+    row && !isExpired(row, earliestMs(runtime.clock)) ? row : undefined;
 
   const find = async (place: Place): Promise<ObjectRow | undefined> => seen(await look(place));
 
@@ -154,7 +155,7 @@ export const openObjectRows = (parts: ObjectParts) => {
           await releaseContent(written.content, id);
           throw fault;
         }
-        const atMs = runtime.clock.wallMs();
+        const atMs = latestMs(runtime.clock);
         const checksum = upload.checksum?.();
         const row: ObjectRow = {
           ...upload.facts,
@@ -195,7 +196,7 @@ export const openObjectRows = (parts: ObjectParts) => {
       facts: NewFacts,
       check?: Check,
     ): Promise<ObjectRow> {
-      const atMs = runtime.clock.wallMs();
+      const atMs = latestMs(runtime.clock);
       const row = { ...facts, ...newVersion(place, made.upload, atMs), ...made, changedAtMs: atMs };
       return commit(place, row, 'ObjectCreated:CompleteMultipartUpload', check);
     },
@@ -231,7 +232,7 @@ export const openObjectRows = (parts: ObjectParts) => {
               return undefined;
             }
           }
-          const atMs = runtime.clock.wallMs();
+          const atMs = latestMs(runtime.clock);
           const {
             versionId: _old,
             isNull: _null,

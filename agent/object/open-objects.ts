@@ -9,6 +9,7 @@ import type { ApiServer } from '../http/port.ts';
 import type { StandingOf } from '../identity/project-standing.ts';
 import type { SignIn } from '../identity/sign-in.ts';
 import type { Journal } from '../journal/port.ts';
+import { agreedMs } from '../runtime/deletion.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import { startReconciler } from '../runtime/reconciler.ts';
 import type { Tables } from '../table/port.ts';
@@ -23,7 +24,7 @@ import { judgePart } from './gc/judge-part.ts';
 import { judgeUpload } from './gc/judge-upload.ts';
 import { removeExpired } from './lifecycle/expirer.ts';
 import { sweepLifecycles } from './lifecycle/lifecycle-sweep.ts';
-import { eventsLookMs, expirerPeriodMs, lifecyclePeriodMs } from './limits.ts';
+import { eventsLookMs, expirerPeriodMs, heldRetryMs, lifecyclePeriodMs } from './limits.ts';
 import { openKeptListings } from './listing/kept-listings.ts';
 import { walkObjects } from './listing/object-listing.ts';
 import { openMultiparts } from './multipart/multipart.ts';
@@ -126,8 +127,10 @@ export const openObjects = (
     {
       runtime,
       async reconcile(signal) {
+        if (agreedMs(runtime.clock) === undefined) return heldRetryMs;
         const changed = await sweepLifecycles(context, signal);
         if (changed > 0) runtime.log.info('removed or moved by lifecycle rules', { changed });
+        return lifecyclePeriodMs;
       },
     },
     { name: 'object-lifecycle', periodMs: lifecyclePeriodMs },

@@ -1,4 +1,5 @@
 /** Points for backups. They are entries of the subject's timeline, so its watcher deletes those that a dead run has left. */
+import { latestMs } from '../runtime/deletion.ts';
 import type { Context } from './context.ts';
 import { captureKeepMs } from './limits.ts';
 import type { CaptureOptions, Captures, Subject } from './port.ts';
@@ -39,7 +40,7 @@ export const openCaptures = (context: Context): Captures => {
     },
     async keep({ subject, pointId }, keepMs, { isBase = false } = {}) {
       const wanted = { id: pointId, kind: 'backup' } as const;
-      const expiresAtMs = runtime.clock.wallMs() + keepMs;
+      const expiresAtMs = latestMs(runtime.clock) + keepMs;
       const after = await changeTimeline(records, subject, (timeline) => {
         const kept = findReady(timeline, wanted);
         return withPoints(timeline, (point) => (point === kept ? { ...point, expiresAtMs, isBase } : point));

@@ -17,6 +17,9 @@ export const lateWritesMs = 10 * minuteMs;
 /** A request keeps its point this long at most. Cloning takes seconds. */
 export const holdMs = 10 * minuteMs;
 
+/** A time that lies further ahead was stamped by a wrong clock. */
+export const aheadMsMax = 5 * minuteMs;
+
 export const tickMs = 3 * secondMs;
 /** Between two listings of the rows that this host leads, which take some milliseconds each. */
 export const listMs = 15 * secondMs;

@@ -1,4 +1,5 @@
 /** Deleting points: one change marks them, and any host then deletes their data and their entries. */
+import { earliestMs, noteDeleted } from '../runtime/deletion.ts';
 import type { Context } from './context.ts';
 import { lateWritesMs } from './limits.ts';
 import type { Subject } from './port.ts';
@@ -27,7 +28,7 @@ export const finishDeleting = async (
   subject: Subject,
   seen: Timeline,
 ): Promise<Timeline> => {
-  const nowMs = context.runtime.clock.wallMs();
+  const nowMs = earliestMs(context.runtime.clock);
   const marked = seen.points.filter(({ state }) => state === 'deleting');
   for (const point of marked) await deleteData(context, subject, point);
   const done = new Set(
@@ -47,16 +48,20 @@ export const finishDeleting = async (
   return changeTimeline(context.records, subject, withoutDone);
 };
 
-/** Deletes the points that `isChosen` picks within the change, whoever uses them. */
+/** Deletes the points that `isChosen` picks within the change, whoever uses them. `action` names their event, if no request does. */
 export const removePoints = async (
   context: Context,
   subject: Subject,
   isChosen: (point: Point) => boolean,
+  action?: string,
 ): Promise<Timeline> => {
   const nowMs = context.runtime.clock.wallMs();
-  const marked = await changeTimeline(context.records, subject, (timeline) =>
-    withPoints(timeline, (point) => (isChosen(point) ? asDeleting(point, nowMs) : point)),
-  );
+  let chosen: Point[] = [];
+  const marked = await changeTimeline(context.records, subject, (timeline) => {
+    chosen = timeline.points.filter((point) => point.state === 'ready' && isChosen(point));
+    return withPoints(timeline, (point) => (isChosen(point) ? asDeleting(point, nowMs) : point));
+  });
+  if (action) noteDeleted(context.runtime, action, subject.id, chosen.length);
   return finishDeleting(context, subject, marked);
 };
 
@@ -77,16 +82,17 @@ export const removeUnused = async (
   context: Context,
   subject: Subject,
   choose: (unused: Point[]) => readonly Point[],
+  action?: string,
 ): Promise<Timeline> => {
   const { points } = await readTimeline(context.records, subject);
   const inUse = await pointsInUse(context, subject);
-  const nowMs = context.runtime.clock.wallMs();
+  const nowMs = earliestMs(context.runtime.clock);
   const isFree = ({ id, holds = {} }: Point): boolean =>
     !inUse.includes(id) && Object.values(holds).every((untilMs) => untilMs <= nowMs);
   const versionOf = ({ snapshotId, state, expiresAtMs, uses }: Point): string =>
     `${snapshotId} ${state} ${expiresAtMs} ${uses}`;
   const chosen = new Set(choose(points.filter(isFree)).map(versionOf));
-  return removePoints(context, subject, (point) => chosen.has(versionOf(point)));
+  return removePoints(context, subject, (point) => chosen.has(versionOf(point)), action);
 };
 
 /** Takes a volume's disk out of a server's points, because the volume was deleted or transferred. */
@@ -100,6 +106,7 @@ export const removeDisk = async (
     .filter(({ kind, diskIds }) => kind !== 'backup' && diskIds.includes(diskId))
     .map(({ snapshotId }) => snapshotId);
   for (const snapshotId of ids) await context.disks.deleteSnapshot({ diskId, snapshotId });
+  noteDeleted(context.runtime, 'point.orphan', subject.id, ids.length);
   await uncount(context, subject, diskId);
   return changeTimeline(context.records, subject, (timeline) =>
     withPoints(timeline, (point) =>

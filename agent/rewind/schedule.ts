@@ -4,7 +4,20 @@
  */
 import { crc32 } from 'node:zlib';
 import { parsePolicy, type Tier } from '../../proto/rewind.ts';
-import type { Timeline } from './records.ts';
+import { aheadMsMax } from './limits.ts';
+import type { Point, Timeline } from './records.ts';
+
+export const isAhead = (atMs: number, nowMs: number): boolean => atMs > nowMs + aheadMsMax;
+
+/** A last point from the future counts as none, or the schedule would wait for that day. */
+export const lastOf = ({ last }: Timeline, nowMs: number): Timeline['last'] =>
+  last && isAhead(last.atMs, nowMs) ? undefined : last;
+
+/** Where points must make room, scheduled ones from the future go first. They would otherwise outlast all good ones. */
+export const futureFirst = (points: readonly Point[], nowMs: number): Point[] => {
+  const rankOf = ({ kind, atMs }: Point): number => (kind === 'scheduled' && isAhead(atMs, nowMs) ? 0 : 1);
+  return points.toSorted((a, b) => rankOf(a) - rankOf(b));
+};
 
 const nextSlotMs = (subjectId: string, { everyMs }: Tier, afterMs: number): number =>
   afterMs - ((afterMs + crc32(subjectId)) % everyMs) + everyMs;

@@ -59,7 +59,7 @@ const timelineView = async (context: Context, found: Found): Promise<TimelineVie
     policyOf(context, subject),
   ]);
   const nowMs = context.runtime.clock.wallMs();
-  const dueMs = dueAtMs(found, policy, { ...timeline, foundAtMs: timeline.foundAtMs || nowMs });
+  const dueMs = dueAtMs(found, policy, { ...timeline, foundAtMs: timeline.foundAtMs || nowMs }, nowMs);
   return {
     policy: policy.text,
     isDefaultPolicy: policy.isDefault,

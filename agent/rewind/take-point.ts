@@ -1,6 +1,8 @@
 /** Taking a point: its entry first, so that nothing can leak, then its snapshots, then the change that makes it exist. */
+
 import { ShoalError } from '../../proto/error.ts';
 import { toHex } from '../base/bytes.ts';
+import { latestMs } from '../runtime/deletion.ts';
 import type { Context } from './context.ts';
 import { formatLevel, takeMs } from './limits.ts';
 import { changeTimeline, keyOf, type Point, type Timeline, withPoints } from './records.ts';
@@ -82,7 +84,7 @@ export const takePoint = async (context: Context, found: Found, wanted: NewPoint
     state: 'ready',
     atMs,
     isQuiesced,
-    expiresAtMs: runtime.clock.wallMs() + keepMs,
+    expiresAtMs: latestMs(runtime.clock) + keepMs,
   };
   const after = await changeTimeline(records, subject, (timeline) => {
     if (timeline.points.find(isOwn)?.state !== 'taking') return timeline;

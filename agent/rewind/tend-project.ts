@@ -1,6 +1,8 @@
 /** A project's background work: timelines for all that has a policy, and its quota. */
+
 import { GiB } from '../../proto/units.ts';
 import { mapLimit } from '../base/map-limit.ts';
+import { steadyMs } from '../runtime/deletion.ts';
 import { walkRows } from '../table/rows/walk-rows.ts';
 import type { Context } from './context.ts';
 import { looksParallelMax, walkPageRows } from './limits.ts';
@@ -10,12 +12,14 @@ import {
   type DiskUsage,
   emptyTimeline,
   keyOf,
+  type Point,
   projectKey,
   readTimeline,
   subjectOf,
   usersPoints,
 } from './records.ts';
 import { removeUnused } from './remove-points.ts';
+import { futureFirst } from './schedule.ts';
 import { ensureTimeline } from './settings.ts';
 import { subjectIn } from './sources.ts';
 import { countedDisksOf, isOverQuota, measure, spaceOf, uncount } from './space.ts';
@@ -71,13 +75,14 @@ const trimDisk = async (
   if (!isOverQuota(await spaceOf(context, projectId))) return true;
   for (const { subject } of oldest.sort((a, b) => a.atMs - b.atMs)) {
     let isTrimmed = false;
-    await removeUnused(context, subject, (points) => {
-      const chosen = usersPoints({ ...emptyTimeline, points }).find(({ diskIds }) =>
-        diskIds.includes(diskId),
+    const choose = (points: Point[]): Point[] => {
+      const chosen = futureFirst(usersPoints({ ...emptyTimeline, points }), steadyMs(runtime.clock)).find(
+        ({ diskIds }) => diskIds.includes(diskId),
       );
       isTrimmed = chosen !== undefined;
       return chosen ? [chosen] : [];
-    });
+    };
+    await removeUnused(context, subject, choose, 'point.trim');
     if (!isTrimmed) continue;
     const trimmedAtMs = runtime.clock.wallMs();
     await changeTimeline(records, subject, (now) => (now === emptyTimeline ? now : { ...now, trimmedAtMs }));

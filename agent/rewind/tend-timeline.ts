@@ -1,6 +1,8 @@
 /** One look at a subject's timeline. Any host may take it at any time, also two at once. */
+
 import { asShoalError, ShoalError } from '../../proto/error.ts';
 import { requireRoom } from '../membership/storage-room.ts';
+import { hasPassed, steadyMs } from '../runtime/deletion.ts';
 import type { Context } from './context.ts';
 import { overdueMs, pointsPerSubjectMax, retryMs } from './limits.ts';
 import type { Subject } from './port.ts';
@@ -14,7 +16,7 @@ import {
   usersPoints,
 } from './records.ts';
 import { finishDeleting, removeDisk, removePoints, removeUnused } from './remove-points.ts';
-import { keepMsAt, nextDueMs } from './schedule.ts';
+import { futureFirst, isAhead, keepMsAt, lastOf, nextDueMs } from './schedule.ts';
 import { type Policy, policyOf } from './settings.ts';
 import { type Found, findSubject, hasData, obstacleOf, subjectIn } from './sources.ts';
 import { countedDisksOf, measure, requireSpace } from './space.ts';
@@ -28,27 +30,32 @@ export interface Look {
 }
 
 /** When the next scheduled point is or was due. Infinity if it gets none. */
-export const dueAtMs = (found: Found, policy: Policy, timeline: Timeline): number =>
-  obstacleOf(found) || !hasData(found)
-    ? Infinity
-    : Math.max(
-        nextDueMs(subjectIn(found).id, policy.text, timeline.last),
-        policy.changedAtMs,
-        timeline.last ? 0 : timeline.foundAtMs,
-      );
+export const dueAtMs = (found: Found, policy: Policy, timeline: Timeline, nowMs: number): number => {
+  if (obstacleOf(found) || !hasData(found)) return Infinity;
+  const notBefore = [policy.changedAtMs, timeline.last?.atMs ?? timeline.foundAtMs];
+  return Math.max(
+    nextDueMs(subjectIn(found).id, policy.text, lastOf(timeline, nowMs)),
+    ...notBefore.map((atMs) => (isAhead(atMs, nowMs) ? nowMs : atMs)),
+  );
+};
 
 /** Over the limit, those go first that would expire first. */
 export const expirePoints = async (context: Context, subject: Subject, seen: Timeline): Promise<Timeline> => {
-  const nowMs = context.runtime.clock.wallMs();
-  const isExpired = ({ state, expiresAtMs }: Point): boolean => state !== 'deleting' && expiresAtMs <= nowMs;
-  const excess = usersPoints(seen).length - pointsPerSubjectMax;
+  const { clock } = context.runtime;
+  // An attempt is given up also during a hold. It is no point yet, and would stop the schedule.
+  const isExpired = ({ state, atMs, expiresAtMs }: Point): boolean =>
+    state === 'taking'
+      ? expiresAtMs <= clock.wallMs() || isAhead(atMs, clock.wallMs())
+      : state === 'ready' && hasPassed(clock, expiresAtMs);
+  const excess = usersPoints(seen).filter((point) => !isExpired(point)).length - pointsPerSubjectMax;
   if (excess <= 0 && !seen.points.some(isExpired)) return finishDeleting(context, subject, seen);
-  return removeUnused(context, subject, (points) => [
-    ...points.filter(isExpired),
-    ...usersPoints({ ...seen, points })
-      .sort((a, b) => a.expiresAtMs - b.expiresAtMs)
-      .slice(0, Math.max(0, excess)),
-  ]);
+  const choose = (points: Point[]): Point[] => {
+    const rest = usersPoints({ ...seen, points })
+      .filter((point) => !isExpired(point))
+      .sort((a, b) => a.expiresAtMs - b.expiresAtMs);
+    return [...points.filter(isExpired), ...futureFirst(rest, steadyMs(clock)).slice(0, Math.max(0, excess))];
+  };
+  return removeUnused(context, subject, choose, excess > 0 ? 'point.trim' : 'point.expire');
 };
 
 const dropLostVolumes = async (context: Context, subject: Subject, seen: Timeline): Promise<Timeline> => {
@@ -68,11 +75,10 @@ const deleteIfEmpty = ({ records }: Context, subject: Subject, seen: Timeline): 
 
 /** For a subject that is gone. A backup that is running keeps its point. */
 export const endTimeline = async (context: Context, subject: Subject): Promise<void> => {
-  const nowMs = context.runtime.clock.wallMs();
   await context.records.settings.change(subject.projectId, settingsKeyOf(subject), () => undefined);
   const isOver = ({ kind, isBase, expiresAtMs }: Point): boolean =>
-    kind !== 'backup' || isBase === true || expiresAtMs <= nowMs;
-  await deleteIfEmpty(context, subject, await removePoints(context, subject, isOver));
+    kind !== 'backup' || isBase === true || hasPassed(context.runtime.clock, expiresAtMs);
+  await deleteIfEmpty(context, subject, await removePoints(context, subject, isOver, 'point.orphan'));
 };
 
 /** Resolves with the reason if it has failed. */
@@ -97,7 +103,7 @@ const takeScheduled = async (
     await requireSpace(context, subject.projectId);
     await takePoint(context, found, {
       ...{ id: drawPointId(context), kind: 'scheduled', admit },
-      keepMs: keepMsAt(subject.id, policy, seen.last, nowMs),
+      keepMs: keepMsAt(subject.id, policy, lastOf(seen, nowMs), nowMs),
       changes: { last: { atMs: nowMs, policy }, problem: undefined },
     });
     return undefined;
@@ -125,7 +131,8 @@ export const tendTimeline = async (context: Context, subject: Subject): Promise<
   await measure(context, subject, timeline);
   if (policy.text === 'off' && timeline.points.length === 0) await deleteIfEmpty(context, subject, seen);
 
-  const [dueMs, nowMs] = [dueAtMs(found, policy, timeline), runtime.clock.wallMs()];
+  const nowMs = runtime.clock.wallMs();
+  const dueMs = dueAtMs(found, policy, timeline, nowMs);
   if (dueMs > nowMs) return { nextAtMs: dueMs };
   const failure = await takeScheduled(context, found, policy.text, timeline);
   if (!failure) return { nextAtMs: nextDueMs(subject.id, policy.text, { atMs: nowMs, policy: policy.text }) };

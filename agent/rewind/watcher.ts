@@ -52,6 +52,10 @@ export const openWatcher = (context: Context, tables: LedKeys): Watcher => {
   const restMs = (items: number): number =>
     Math.min(idleMs.max, Math.max(idleMs.min, items * idleMs.perItem));
 
+  /** No rest is longer than the maximum, unless the clock was set back. */
+  const isDue = ({ nextAtMs }: Look): boolean =>
+    nextAtMs <= clock.wallMs() || nextAtMs > clock.wallMs() + idleMs.max;
+
   const lookAtTimeline = (key: string) => async (): Promise<Look> => {
     const look = await tendTimeline(context, subjectOf(key));
     return { ...look, nextAtMs: Math.min(look.nextAtMs, clock.wallMs() + restMs(watched.size)) };
@@ -60,7 +64,8 @@ export const openWatcher = (context: Context, tables: LedKeys): Watcher => {
   const lookAtPolicies = (projectId: string) => {
     let known = { keys: new Set<string>(), sinceMs: 0 };
     return async (): Promise<Look> => {
-      if (clock.wallMs() - known.sinceMs > rediscoverMs) known = { keys: new Set(), sinceMs: clock.wallMs() };
+      if (Math.abs(clock.wallMs() - known.sinceMs) > rediscoverMs)
+        known = { keys: new Set(), sinceMs: clock.wallMs() };
       known.keys = await findTimelines(context, projectId, known.keys);
       return { nextAtMs: clock.wallMs() + restMs(known.keys.size) };
     };
@@ -123,7 +128,7 @@ export const openWatcher = (context: Context, tables: LedKeys): Watcher => {
     watch('timeline', [...timelines.values()].flat(), lookAtTimeline);
     watched = now;
     due = [...watched.values()]
-      .filter((item) => item.last.nextAtMs <= clock.wallMs() && !running.has(item))
+      .filter((item) => isDue(item.last) && !running.has(item))
       .sort((a, b) => b.last.nextAtMs - a.last.nextAtMs);
     fill();
   };

@@ -19,6 +19,9 @@ export const earliestMs = (clock: WallClock): number => clock.agreement?.earlies
 /** The latest that it can be, also during a hold. For stamping what will expire, so that it cannot expire early. */
 export const latestMs = (clock: WallClock): number => clock.agreement?.latestMs() ?? clock.wallMs();
 
+/** The agreed time, which during a hold runs on as if no clock had jumped. For recognising stamps of wrong clocks. */
+export const steadyMs = (clock: WallClock): number => clock.agreement?.steadyMs() ?? clock.wallMs();
+
 /** Leaves an event, for example `object.expire`. Many of one action within a minute become one event. */
 export const noteDeleted = (
   runtime: Pick<Runtime, 'onDeleted'>,

@@ -9,6 +9,7 @@ export interface Clock {
     agreedMs(): number | undefined;
     earliestMs(): number;
     latestMs(): number;
+    steadyMs(): number;
   };
 }
 
@@ -40,5 +41,5 @@ export interface Runtime {
   readonly chance: Chance;
   readonly log: Log;
   /** Absent where there is no journal. Call it through `deletion.ts`. */
-  readonly onDeleted?: (action: string, target: string, count: number) => void;
+  readonly onDeleted?: ((action: string, target: string, count: number) => void) | undefined;
 }

@@ -275,6 +275,7 @@ export const openTables = (
     {
       ...{ self, ring, members, leaders: first, outbox: out, healer: heal, cutoffs, keyValue, findPlace },
       ...{ clock, timers, log, states, reindexer },
+      onDeleted: runtime.onDeleted,
       finish: (hold) => {
         const { family, rangeKey } = heldRange(hold);
         return split.finish(family, rangeKey, stopping.signal);

@@ -346,7 +346,7 @@ const cluster = [
   allow(
     admin,
     `listHostServers listHosts showHost showHostMoves changeHost removeHost showHostUsage createInvite listInvites revokeInvite showLayout
-     planLayout listLayouts changeLayout showHealth showRepair runRepair repairDisk showScrub runScrub listEvents listSettings showSetting
+     planLayout listLayouts changeLayout showHealth showRepair runRepair repairDisk showScrub runScrub acceptClock listEvents listSettings showSetting
      setSetting unsetSetting testAlerts listProjectResources listDeletedProjects purgeProject`,
   ),
   allow(

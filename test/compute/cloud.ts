@@ -426,6 +426,7 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
     removeHost: (id) => void hosts.delete(id),
     skipTime: skip,
     skipRewindTime,
+    rewindClock: rewindTime.clock,
     fastForwardUntil: (what, holds) =>
       untilSettled(what, () => {
         skip(30_000);

@@ -20,6 +20,7 @@ const notes = {
   repairDisk:
     'Starts a disk without the hosts that its log waits for. Flushed writes may be lost. 409 if it does not wait, or one of them is up.',
   testAlerts: 'Sends a test alert to every destination, and returns the result of each. 409 if none is set.',
+  acceptClock: 'Trusts the time of the majority of hosts after a jump, which ends the hold on deletion.',
   runScrub: 'Starts a scrub on every reachable host.',
   listEvents:
     'Returns the newest events, or those after the cursor `after`, waiting up to `waitSeconds`. For older ones, pass `previous` as `before`. `except=token,object` leaves out those kinds.',

@@ -1,7 +1,8 @@
 import test from 'ava';
 import { removeExpired } from '../../agent/object/lifecycle/expirer.ts';
 import { expiryShards } from '../../agent/object/records.ts';
-import { KiB } from '../../proto/units.ts';
+import { dayMs, KiB } from '../../proto/units.ts';
+import { jumpClock } from '../fake/clock-jump.ts';
 import { type Served, serveObjects } from './serve.ts';
 
 const large = 'x'.repeat(20 * KiB);
@@ -83,4 +84,22 @@ test('expirer: many hosts at once remove each object once', async (t) => {
     12,
   );
   t.is(await count(served), 0);
+});
+
+test('expirer: a jump of all clocks, either way, takes no object early', async (t) => {
+  const { served, pass } = await withClock(t);
+  const { runtime } = served.objects;
+  const events = [];
+  runtime.onDeleted = (...event) => events.push(event);
+  for (const days of [-40, 40]) {
+    const correct = jumpClock(runtime.clock, days * dayMs);
+    if (days < 0) await put(served, 'o', 100);
+    t.is(await removeExpired(served.objects, never), 0);
+    t.is((await served.call('HEAD', '/c/o')).status, 200);
+    t.is((await served.call('DELETE', '/c')).status, 409);
+    correct();
+  }
+  pass(101);
+  t.is(await removeExpired(served.objects, never), 1);
+  t.deepEqual(events, [['object.expire', 'p1/c/o', 1]]);
 });

@@ -1,10 +1,12 @@
 /** Schedules, expiry, the quota, and the points of backups. Every fake host watches every timeline, so all race. */
+
 import test from 'ava';
-import { keepMsAt, nextDueMs } from '../../agent/rewind/schedule.ts';
+import { futureFirst, keepMsAt, nextDueMs } from '../../agent/rewind/schedule.ts';
 import { ShoalError } from '../../proto/error.ts';
 import { parseMoment, parsePolicy } from '../../proto/rewind.ts';
 import { dayMs, GiB, hourMs, minuteMs } from '../../proto/units.ts';
 import { untilGone } from '../compute/cloud.ts';
+import { jumpClock } from '../fake/clock-jump.ts';
 import { openRig } from './rig.ts';
 
 test('policies and times are read, and all else gets one clear error', (t) => {
@@ -260,4 +262,33 @@ test("a purge takes a project's points and settings at once", async (t) => {
     t.deepEqual(await kind.list('p1'), []);
   }
   t.deepEqual(rig.storedPoints(), []);
+});
+
+test('a jump of all clocks, either way, costs no point and does not stop the schedule', async (t) => {
+  const { cloud, ok, take, timeline, passUntil, newVolume } = await openRig(t);
+  const path = `/volumes/${await newVolume()}`;
+  const ids = async () => (await timeline(path)).points.map(({ id }) => id);
+  const untilNext = async () => {
+    const before = await ids();
+    await passUntil('a point', async () => (await ids()).some((id) => !before.includes(id)), 20 * minuteMs);
+  };
+  const correctBehind = jumpClock(cloud.rewindClock, -40 * dayMs);
+  await take(path);
+  const [kept] = await ids();
+  correctBehind();
+  const correctAhead = jumpClock(cloud.rewindClock, 40 * dayMs);
+  await ok('PUT', `${path}/rewind-policy`, { policy: '1h:3h' });
+  await untilNext();
+  correctAhead();
+  await untilNext();
+  t.true((await ids()).includes(kept));
+});
+
+test('scheduled points from the future are the first to make room', (t) => {
+  const [good, manual, future] = [
+    { kind: 'scheduled', atMs: 0 },
+    { kind: 'manual', atMs: dayMs },
+    { kind: 'scheduled', atMs: dayMs },
+  ];
+  t.deepEqual(futureFirst([good, manual, future], hourMs), [future, good, manual]);
 });

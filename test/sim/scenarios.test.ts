@@ -5,6 +5,7 @@ import { scenarioOf } from './scenarios.ts';
 
 for (const name of [
   'membership',
+  'clocks',
   'ring',
   'register',
   'rows',

@@ -2,6 +2,7 @@
 
 import { addressesScenario } from './scenario/addresses.ts';
 import { admissionScenario } from './scenario/admission.ts';
+import { clocksScenario } from './scenario/clocks.ts';
 import { clusterScenario } from './scenario/cluster.ts';
 import { containersScenario } from './scenario/containers.ts';
 import { disksScenario } from './scenario/disks.ts';
@@ -23,6 +24,7 @@ import type { Scenario } from './scenario.ts';
 
 export const scenarios: readonly Scenario[] = [
   membershipScenario(),
+  clocksScenario(),
   ringScenario(),
   registerScenario(),
   namesScenario(),

@@ -5,6 +5,7 @@ import { placeFinder } from '../../agent/table/storage/keys.ts';
 import { ShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
 import { hourMs } from '../../proto/units.ts';
+import { jumpClock } from '../fake/clock-jump.ts';
 import { steadyClock, steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
 import { cluster, until } from './cluster.ts';
 
@@ -98,4 +99,18 @@ test('clock: what was deleted and collected while all ran ahead can be written a
   for (const host of hosts) host.skewMs = 0;
   await b.put('p', 'row', { size: 2 });
   t.is((await a.get('p', 'row'))?.size, 2);
+});
+
+test('clock: no tombstone is collected after a jump of all clocks', async (t) => {
+  const { hosts } = await cluster(t, { collectAgeMs: 100, collectEveryMs: 50 });
+  const [a] = hosts.map(({ tables }) => tables.rows<Thing>({ name: 'thing' }));
+  const { partition } = placeFinder(hosts[0].ring)('thing', 'p');
+  const cutoff = () => readCutoff(sub(hosts[0].keyValue, 'table'), partition).cutoff;
+  await a.put('p', 'row', { size: 1 });
+  await a.delete('p', 'row');
+  const corrections = hosts.map(({ clock }) => jumpClock(clock, monthMs));
+  await steadyTimers.sleep(500);
+  t.is(cutoff(), 0);
+  for (const correct of corrections) correct();
+  await until(() => cutoff() > 0);
 });

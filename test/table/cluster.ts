@@ -42,6 +42,7 @@ export interface TestHost {
   keyValue: KeyValue;
   /** Added to the wall clock. */
   skewMs: number;
+  clock: Clock;
 }
 
 export interface Cluster {
@@ -93,6 +94,7 @@ export const cluster = async (t: ExecutionContext, options: ClusterOptions = {})
       monotonicMs: steadyClock.monotonicMs,
     };
     const runtime: Runtime = { clock, timers: steadyTimers, chance: systemChance, log: quiet };
+    host.clock = clock;
     host.ring = testRing(host.id, all, 16, disks.get(host.id) ?? 0, options.widePartitions);
     host.tables = openTables(
       {

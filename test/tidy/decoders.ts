@@ -42,6 +42,8 @@ export const elsewhere: Readonly<Record<string, string>> = {
   'agent/cluster/settings/open-settings.ts': 'JSON that is checked like config.json, and ignored if wrong',
   'agent/cluster/settings/replica.ts': 'one schema over the message and the file',
   'agent/cluster/upkeep.ts': 'one schema over the answer of a host',
+  'agent/membership/clock/clock-watch.ts': 'own store only, and ignored if it is damaged',
+  'agent/membership/clock/poll.ts': 'one schema over the answer of a host',
   'agent/compose/watermark.ts': 'targets "watermark" and "watermark book"',
   'agent/compose/unfinished-restore.ts': 'reads only the mark that it has written atomically',
   'agent/main.ts': 'the request of a restore comes from the shoal command that it replaces',

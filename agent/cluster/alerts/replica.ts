@@ -1,4 +1,5 @@
 /** This host's copy of the ledger: its file, and the exchange with other hosts. */
+
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import type { HostId } from '../../../proto/ids.ts';
@@ -9,6 +10,7 @@ import { mapLimit } from '../../base/map-limit.ts';
 import type { Members } from '../../membership/port.ts';
 import { checker } from '../../peer/check.ts';
 import type { Rpc } from '../../peer/port.ts';
+import { earliestMs } from '../../runtime/deletion.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import { emptyLedger, mergeLedgers } from './ledger.ts';
 import { exchangesParallelMax, exchangeTimeoutMs } from './limits.ts';
@@ -62,7 +64,7 @@ export const openLedgerReplica = async (parts: ReplicaParts, directory: string):
 
   const merge = async (news: Partial<Ledger>): Promise<void> => {
     const before = digest;
-    held = mergeLedgers(held, news, runtime.clock.wallMs());
+    held = mergeLedgers(held, news, earliestMs(runtime.clock));
     digest = digestOf(held);
     if (digest === before) return;
     parts.onChange();

@@ -2,6 +2,7 @@
  * Keeps this host's keys in line with the rotation record. The secrets come from another host, over the encrypted
  * rpc, and count only if the record names them.
  */
+
 import { asShoalError, ShoalError } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import { HeldKeys, KeysReport } from '../../../proto/message/keys.ts';
@@ -15,6 +16,7 @@ import { checker } from '../../peer/check.ts';
 import type { Keyring } from '../../peer/keys/keyring.ts';
 import type { Rpc } from '../../peer/port.ts';
 import type { Roster } from '../../peer/roster/roster.ts';
+import { earliestMs, noteDeleted } from '../../runtime/deletion.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import type { Tables } from '../../table/port.ts';
 import { keysFor, orOwn, type Rotation } from './rotation.ts';
@@ -83,7 +85,7 @@ export const openKeySync = (parts: KeySyncParts): KeySync => {
   };
 
   const gather = async (rotation: Rotation, known: HeldKeys[]): Promise<HeldKeys> => {
-    const found = (): ReturnType<typeof keysFor> => keysFor(rotation, known, runtime.clock.wallMs());
+    const found = (): ReturnType<typeof keysFor> => keysFor(rotation, known, earliestMs(runtime.clock));
     for (const host of sourcesOf(rotation)) {
       if (found()?.isComplete) break;
       try {
@@ -101,6 +103,9 @@ export const openKeySync = (parts: KeySyncParts): KeySync => {
     const held = keyring.held();
     if (held === told) return;
     for (const listener of listeners) await listener();
+    for (const { generation } of told.former)
+      if (!held.former.some((kept) => kept.generation === generation))
+        noteDeleted(runtime, 'keys.expire', `generation ${generation}`);
     told = held;
     const [generation, next] = [held.current.generation, held.next?.generation];
     runtime.log.info('keys changed', { generation, next, overlaps: held.former.length });

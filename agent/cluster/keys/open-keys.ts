@@ -1,8 +1,10 @@
 /** Key rotation on one host (docs/design/keys.md). */
+
 import type { KeyStatus } from '../../../proto/rest/cluster/keys.ts';
 import { secondMs } from '../../../proto/units.ts';
 import { removedAfter } from '../../peer/roster/removed-hosts.ts';
 import type { OwnRoster } from '../../peer/roster/roster.ts';
+import { earliestMs } from '../../runtime/deletion.ts';
 import { type Reconciler, startReconciler } from '../../runtime/reconciler.ts';
 import { type KeySync, type KeySyncParts, openKeySync, rotationFormat } from './key-sync.ts';
 import { inOverlap } from './rotation.ts';
@@ -57,7 +59,7 @@ export const openKeys = (parts: KeysParts): Keys => {
       runtime.log.debug('keys not checked', { error });
     }
     if (!keys.isChecked()) return uncheckedPeriodMs;
-    const endsInMs = keyring.held().former.map(({ endsAtMs }) => endsAtMs - runtime.clock.wallMs());
+    const endsInMs = keyring.held().former.map(({ endsAtMs }) => endsAtMs - earliestMs(runtime.clock));
     const usualMs = Math.max(periodMs, roster.list().length * periodPerHostMs);
     return Math.min(usualMs, ...endsInMs.filter((ms) => ms > 0));
   };

@@ -4,12 +4,14 @@
  *   every host    looks among the owners of its own partitions for deleted projects without a note
  *   one host      counts the resources of each noted project, and forgets those that have none
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import { type CheckResult, clusterFinding } from '../../../proto/finding.ts';
 import { countsText } from '../../../proto/project-purge.ts';
 import type { ProjectResources } from '../../flow/project-resources.ts';
 import type { DeletedProjectRow, DeletedProjects } from '../../identity/deleted-projects.ts';
 import type { StandingOf } from '../../identity/project-standing.ts';
+import { earliestMs } from '../../runtime/deletion.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import { startReconciler } from '../../runtime/reconciler.ts';
 import { countPeriodMs, countsMax, itemsShownMax, noteKeptMs, searchPeriodMs } from './limits.ts';
@@ -56,7 +58,7 @@ export const watchLeftovers = ({
     countedAtMs.set(row.id, clock.monotonicMs());
     const groups = (await deleted.isDeleted(row.id)) ? await listResources(kinds, row.id) : [];
     const left = groups.map(({ kind, count }) => ({ kind, count }));
-    if (left.length === 0 && clock.wallMs() - row.atMs > noteKeptMs) await deleted.forget(row.id);
+    if (left.length === 0 && earliestMs(clock) - row.atMs > noteKeptMs) await deleted.forget(row.id);
     else if (!isDeepStrictEqual(left, row.left)) await deleted.setLeft(row.id, left);
     return { ...row, left };
   };

@@ -5,6 +5,7 @@
  * An interrupted fetch begins anew (rejected: going on where it ended, which would have to read and hash the first
  * part again from a disk that may have lost it).
  */
+
 import { createHash } from 'node:crypto';
 import { type FileHandle, readdir, rm, stat, statfs, utimes } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -15,6 +16,7 @@ import { serial } from '../../base/serial.ts';
 import type { Content, ContentStore } from '../../chunk/port.ts';
 import type { Principal } from '../../http/port.ts';
 import type { Images } from '../../image/port.ts';
+import { earliestMs } from '../../runtime/deletion.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import { imageFetchesMax, imageIdleMs, imageReserveBytes } from '../limits.ts';
 
@@ -137,10 +139,12 @@ export const openImageFiles = (
           .finally(() => running.delete(path));
       running.set(path, fetching);
       await fetching;
+      // The kernel has stamped it by the host's own clock, which may be wrong.
+      await utimes(path, now, now);
       return file;
     },
     async prune(pathsInUse) {
-      const nowMs = parts.runtime.clock.wallMs();
+      const nowMs = earliestMs(parts.runtime.clock);
       for (const name of await readdir(directory).catch(() => [])) {
         const path = join(directory, name);
         const target = name.endsWith('.tmp') ? path.split('.').slice(0, -2).join('.') : path;

@@ -4,6 +4,7 @@
  */
 
 import { asShoalError } from '../../../proto/error.ts';
+import { noteDeleted } from '../../runtime/deletion.ts';
 import { cleanUpJob } from '../action/job-files.ts';
 import { failJob, type JobParts, runJob } from '../action/run-job.ts';
 import { shutdownGraceOf } from '../hardware.ts';
@@ -190,6 +191,7 @@ export const openKeeperSteps = (parts: KeeperParts, self: string): KeeperSteps =
       host: server?.host ?? null,
     });
     await cleanUp(serverId);
+    if (isHere && !server) noteDeleted(runtime, 'machine.orphan', serverId);
     // This host may have retained an image after the server was purged.
     if (!server) await parts.baseImages.release(serverId);
   };

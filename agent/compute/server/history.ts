@@ -2,8 +2,10 @@
  * What happened to servers: the actions that users took, how each task ended, and the last record of a deleted server.
  * Nothing depends on it for safety, so a write that fails is logged and the request still succeeds.
  */
+
 import { mapLimit } from '../../base/map-limit.ts';
 import type { Formats } from '../../membership/formats.ts';
+import { hasPassed, latestMs, noteDeleted } from '../../runtime/deletion.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import type { LedKeys, Registers, Rows, Tables } from '../../table/port.ts';
 import { walkRows } from '../../table/rows/walk-rows.ts';
@@ -112,7 +114,7 @@ export const openHistory = (parts: {
         vmState: 'deleted',
         taskState: null,
         disks: [],
-        updatedAtMs: runtime.clock.wallMs(),
+        updatedAtMs: latestMs(runtime.clock),
       };
       await deleted.put(projectId, id, last);
       await Promise.all([
@@ -137,10 +139,11 @@ export const openHistory = (parts: {
       for await (const projectId of tables.keysLed(deletedTable))
         for await (const { row } of walkRows(deleted, projectId, { limit: walkPageRows })) {
           signal.throwIfAborted();
-          if (runtime.clock.wallMs() - row.updatedAtMs < deletedKeptMs) continue;
+          if (!hasPassed(runtime.clock, row.updatedAtMs + deletedKeptMs)) continue;
           await dropOldest(row.id, Infinity);
           await index.delete(row.id, indexKey);
           await deleted.delete(projectId, row.id);
+          noteDeleted(runtime, 'server.forget', row.id);
         }
     },
   };

@@ -14,6 +14,7 @@
 import { hourMs } from '../../../proto/units.ts';
 import { throttle } from '../../chunk/pacing/throttle.ts';
 import type { Members } from '../../membership/port.ts';
+import { noteDeleted } from '../../runtime/deletion.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import { type Reconciler, startReconciler } from '../../runtime/reconciler.ts';
 import type { LedKeys } from '../../table/port.ts';
@@ -42,16 +43,16 @@ interface SweeperParts extends PurgeParts {
 
 export const startSweeper = (parts: SweeperParts): Reconciler => {
   const { runtime, records, members, ports } = parts;
-  /** When this host first saw each server or attachment stalled. Its own clock measures the wait, so skew does not matter. */
+  /** When this host first saw each server or attachment stalled. Its monotonic clock measures the wait, so skew does not matter. */
   let stalledSince = new Map<string, number>();
 
   const pace = throttle(runtime, { perSecond: recordsPerSecond });
-  let expiredAtMs = runtime.clock.wallMs();
+  let expiredAtMs = runtime.clock.monotonicMs();
 
   const hasWaited = (key: string, waitMs: number, stalled: Map<string, number>): boolean => {
-    const sinceMs = stalledSince.get(key) ?? runtime.clock.wallMs();
+    const sinceMs = stalledSince.get(key) ?? runtime.clock.monotonicMs();
     stalled.set(key, sinceMs);
-    return runtime.clock.wallMs() - sinceMs >= waitMs;
+    return runtime.clock.monotonicMs() - sinceMs >= waitMs;
   };
 
   const dropUnadmitted = async (seen: Server): Promise<void> => {
@@ -85,13 +86,15 @@ export const startSweeper = (parts: SweeperParts): Reconciler => {
     const isBuilding = hostStatusOf(members, { host: server?.host ?? server?.builder ?? null }) === 'up';
     if (!hasWaited(id, isBuilding ? volumesAbandonedAfterMs : abandonedAfterMs, stalled)) return;
     await (server ? failBuild(server) : purgeServer(parts, { id, projectId, host: null }));
+    noteDeleted(runtime, 'server.abandon', id);
   };
 
   /** A server is recorded before it gets a port, so a port without a server is never just early. */
   const sweepPort = async (portId: string, serverId: string): Promise<void> => {
     const server = await findServer(records, serverId);
-    if (!server || (server.vmState === 'error' && server.host === null))
-      await ports.release(portId, serverId);
+    if (server && (server.vmState !== 'error' || server.host !== null)) return;
+    await ports.release(portId, serverId);
+    noteDeleted(runtime, 'port.orphan', portId);
   };
 
   /** A volume is attached after the record lists it, and freed before, so one that is attached needs no look. */
@@ -112,6 +115,7 @@ export const startSweeper = (parts: SweeperParts): Reconciler => {
     await (server
       ? parts.volumes.attachments.detach(volumeId, serverId)
       : parts.volumes.attachments.terminate(serverId));
+    noteDeleted(runtime, 'attachment.orphan', volumeId);
   };
 
   /** One partition without a quorum must not hold up the others. */
@@ -147,9 +151,9 @@ export const startSweeper = (parts: SweeperParts): Reconciler => {
       await pace.take(1, signal);
       await sweepPort(port.id, port.deviceId).catch(skip);
     }
-    if (runtime.clock.wallMs() - expiredAtMs < hourMs) return;
+    if (runtime.clock.monotonicMs() - expiredAtMs < hourMs) return;
     await parts.history.expire(signal);
-    expiredAtMs = runtime.clock.wallMs();
+    expiredAtMs = runtime.clock.monotonicMs();
   };
 
   return startReconciler({ runtime, reconcile }, { name: 'server sweeper', periodMs: sweepPeriodMs });

@@ -7,10 +7,12 @@
  * If the host dies in between, the sweeper writes the entries that the note names. Hosts before format 5 keep no index, so it is
  * used only after all hosts are upgraded and one of them has gone through all rows. Until then the rows are scanned.
  */
+
 import { newUuid } from '../../../proto/ids.ts';
 import { mapLimit } from '../../base/map-limit.ts';
 import type { Amounts } from '../../flow/reservations.ts';
 import type { Formats } from '../../membership/formats.ts';
+import { hasPassed } from '../../runtime/deletion.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import type { LedKeys, Registers, Tables } from '../../table/port.ts';
 import { walkRows } from '../../table/rows/walk-rows.ts';
@@ -140,7 +142,7 @@ export const openImageIndex = (parts: {
       for await (const _ of tables.keysLed(noteTable))
         for await (const { sortKey, row } of walkRows(notes, imagePartition, { limit: scanPageRows })) {
           signal.throwIfAborted();
-          const isAbandoned = clock.wallMs() - row.atMs > uploadLeaseMs;
+          const isAbandoned = hasPassed(clock, row.atMs + uploadLeaseMs);
           await write(row.id, row.lists, await images.get(imagePartition, row.id));
           if (isAbandoned) await notes.delete(imagePartition, sortKey);
         }
@@ -149,7 +151,7 @@ export const openImageIndex = (parts: {
     async build(signal) {
       if (formats.level() < indexFormat) return;
       const last = await builds.get(imagePartition, 'last');
-      if (last && clock.wallMs() - last.atMs < rebuildIndexMs) return;
+      if (last && Math.abs(clock.wallMs() - last.atMs) < rebuildIndexMs) return;
       for await (const { row } of scan()) {
         signal.throwIfAborted();
         await write(row.id, [...entriesOf(row).keys()], row);

@@ -32,7 +32,7 @@ export interface Knowledge {
   readonly majorityOffsetMs?: number | undefined;
   /** The agreed time as it has run on, without jumps. */
   readonly trustedOffsetMs?: number | undefined;
-  /** The trusted time comes from the disk, and lacks the time that this host was off. */
+  /** The trusted time comes from a disk, and may lack the time that the hosts were off. */
   readonly mayHaveBeenOff?: boolean;
   readonly gap?: Gap | undefined;
 }
@@ -60,15 +60,20 @@ const gapOf = (known: Knowledge, others: readonly Reading[], sizeMs: number, atM
 };
 
 export const learn = (
-  known: Knowledge,
+  before: Knowledge,
   majorityOffsetMs: number | undefined,
   others: readonly Reading[],
   atMs: number,
 ): Knowledge => {
+  const trustedByOthers = others.flatMap(({ trustedOffsetMs }) => trustedOffsetMs ?? []);
+  // A new host takes over the others' trusted time, and with it their hold.
+  const known =
+    before.trustedOffsetMs === undefined && trustedByOthers.length > 0
+      ? { ...before, trustedOffsetMs: Math.max(...trustedByOthers), mayHaveBeenOff: true }
+      : before;
   if (majorityOffsetMs === undefined) return { ...known, atMs, hasMajority: false };
   const agreed = { atMs, hasMajority: true, majorityOffsetMs, trustedOffsetMs: majorityOffsetMs };
-  const trustedByOthers = others.flatMap(({ trustedOffsetMs }) => trustedOffsetMs ?? []);
-  const trustedOffsetMs = known.trustedOffsetMs ?? trustedByOthers[0] ?? majorityOffsetMs;
+  const trustedOffsetMs = known.trustedOffsetMs ?? majorityOffsetMs;
   const sizeMs = majorityOffsetMs - trustedOffsetMs;
   if (isStep(sizeMs)) {
     const slewMs = known.mayHaveBeenOff ? stepMsMax : (atMs - known.atMs) * slewRate;

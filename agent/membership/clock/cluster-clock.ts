@@ -29,6 +29,7 @@ export const clusterClock = (own: Clock): ClusterClock => {
     monotonicMs: () => own.monotonicMs(),
     agreement: {
       agreedMs,
+      steadyMs: () => agreedMs() ?? (trustedMs() || wallMs()),
       earliestMs: () => agreedMs() ?? Math.min(wallMs(), trustedMs()),
       latestMs: () => Math.max(wallMs(), agreedMs() ?? trustedMs()),
     },

@@ -2,9 +2,11 @@
  * Cleans up after other hosts: their abandoned transactions, and the SNAT and source ports of those that were removed.
  * After an upgrade it also rebuilds the index that older hosts did not keep.
  */
+
 import type { HostId } from '../../../proto/ids.ts';
 import type { Formats } from '../../membership/formats.ts';
 import type { Members } from '../../membership/port.ts';
+import { noteDeleted } from '../../runtime/deletion.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import { type Reconciler, startReconciler } from '../../runtime/reconciler.ts';
 import { shardOf } from '../../table/transaction/keys.ts';
@@ -43,8 +45,10 @@ export const startSweeper = (
       .map(({ hostId }) => hostId)
       .filter((hostId) => own.includes(shardOf(hostId)) && !members.get(hostId));
     // Missed twice, because a host that has just joined may not be on this host's roster yet.
-    for (const hostId of missed)
-      if (missedBefore.includes(hostId)) await store.transact(hostId, (tx) => forgetHost(tx, hostId));
+    for (const hostId of missed.filter((id) => missedBefore.includes(id))) {
+      await store.transact(hostId, (tx) => forgetHost(tx, hostId));
+      noteDeleted(runtime, 'port.orphan', hostId);
+    }
     missedBefore = missed;
     if (formats.level() >= 5) for (const shard of own) await rebuildBoundIndex(store, shard, signal);
   };

@@ -7,7 +7,9 @@
  *
  * A death between the object and the end of its lines delivers them twice. No request waits for its line.
  */
+
 import { asShoalError } from '../../../proto/error.ts';
+import { hasPassed } from '../../runtime/deletion.ts';
 import { startReconciler } from '../../runtime/reconciler.ts';
 import type { KeyValue } from '../../store/key-value.ts';
 import type { Context } from '../context.ts';
@@ -96,7 +98,7 @@ export const openAccessLog = (
       await deliverLog(context, of, text, { region });
     } catch (thrown) {
       const { code, message } = asShoalError(thrown);
-      if (clock.wallMs() - sinceMs < accessLogLifeMs) {
+      if (!hasPassed(clock, sinceMs + accessLogLifeMs)) {
         if (!troubled.has(of.id)) tell('access-log.refused', of, { code, why: message });
         troubled.add(of.id);
         return;

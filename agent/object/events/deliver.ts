@@ -12,12 +12,14 @@
  * delivery and its row's end a death means that it is delivered again: at least once. Clocks that differ let two hosts hold
  * a queue, with the same effect.
  */
+
 import { hasCode } from '../../../proto/error.ts';
 import { newUuid } from '../../../proto/ids.ts';
 import { nextStamp } from '../../../proto/stamp.ts';
 import { mapLimit } from '../../base/map-limit.ts';
 import type { StandingOf } from '../../identity/project-standing.ts';
 import type { Journal } from '../../journal/port.ts';
+import { hasPassed } from '../../runtime/deletion.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import { stampLastsMs } from '../../table/limits.ts';
 import type { Entry } from '../../table/port.ts';
@@ -103,7 +105,7 @@ export const openDelivery = (
 
   /** Throws NotTaken. */
   const deliver = async (queue: string, hook: Webhook, { sortKey, row }: Entry<EventRow>): Promise<void> => {
-    if (clock.wallMs() - row.atMs > eventLifeMs) giveUp(queue, row, 'it is too old');
+    if (hasPassed(clock, row.atMs + eventLifeMs)) giveUp(queue, row, 'it is too old');
     else if ((await standingOf(row.project)) !== 'deleted') {
       const answer = await sendEvent(hook, eventText(row, region), signal);
       if (answer.kind === 'failed') throw new NotTaken(answer.why);
@@ -218,7 +220,7 @@ export const openDelivery = (
         if (row.holder !== undefined && (row.untilMs ?? 0) > nowMs) continue;
         const { rows } = await events.tally(sortKey);
         if (rows > 0) wake(sortKey);
-        else if (row.unusedSinceMs !== undefined && nowMs - row.unusedSinceMs > eventQueueUnusedMs)
+        else if (row.unusedSinceMs !== undefined && hasPassed(clock, row.unusedSinceMs + eventQueueUnusedMs))
           await dropQueue(eventQueues, sortKey, row);
       }
     },

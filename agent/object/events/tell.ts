@@ -10,6 +10,7 @@
 import type { Stamp } from '../../../proto/stamp.ts';
 import { boundedMap } from '../../base/bounded-map.ts';
 import type { Journal } from '../../journal/port.ts';
+import { latestMs } from '../../runtime/deletion.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import { eventDropsToldMs, eventQueuesKnownMax, eventsQueuedMax, eventsWeighedMs } from '../limits.ts';
 import { etagShown, type ObjectRow } from '../object-row.ts';
@@ -109,7 +110,7 @@ export const openTell = (
         if (!ruleTells(rule, said.name, place.name)) return;
         const queue = eventQueueKey(place.id, rule.hook);
         if (isFull(queue)) return drop(queue, place);
-        const event = eventOf(place, said, stamp, rule, clock.wallMs());
+        const event = eventOf(place, said, stamp, rule, latestMs(clock));
         // The key is new, so there is no stamp to ask for.
         await events.putAt(queue, eventKey(stamp, index), event, stamp);
         wake(queue);

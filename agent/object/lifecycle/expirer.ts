@@ -3,12 +3,18 @@
  * host does it, from notes that uploads and POSTs leave under the second in which they come due: what one host has
  * removed the others no longer find, and no host is needed for it.
  */
+
 import { hasCode } from '../../../proto/error.ts';
+import { agreedMs, noteDeleted } from '../../runtime/deletion.ts';
 import { walkRows } from '../../table/rows/walk-rows.ts';
 import type { Context } from '../context.ts';
 import { placeOf } from '../context.ts';
 import { expiryPageRows } from '../limits.ts';
 import { type ExpiryRow, expirySecond, expiryShards } from '../records.ts';
+
+/** Sorts after every note that is due, and before all while deletion is held. */
+const firstNotDue = ({ runtime }: Context): string =>
+  expirySecond(Math.floor((agreedMs(runtime.clock) ?? 0) / 1000) + 1);
 
 const expireOne = async ({ containers, objects }: Context, note: ExpiryRow): Promise<boolean> => {
   const row = await containers.find(note.project, note.container);
@@ -27,7 +33,10 @@ const settle = async (
 ): Promise<boolean> => {
   try {
     const isRemoved = await expireOne(context, note);
-    await context.records.expiry.delete(shard, sortKey);
+    if (isRemoved)
+      noteDeleted(context.runtime, 'object.expire', `${note.project}/${note.container}/${note.name}`);
+    // If a hold has begun meanwhile, the object may still need its note.
+    if (sortKey < firstNotDue(context)) await context.records.expiry.delete(shard, sortKey);
     return isRemoved;
   } catch (thrown) {
     if (!hasCode(thrown, 'QUORUM_MISSED', 'CONTENDED', 'BUSY')) throw thrown;
@@ -38,7 +47,7 @@ const settle = async (
 /** All that is due. Throws what a range throws; what is left is found again. */
 export const removeExpired = async (context: Context, signal: AbortSignal): Promise<number> => {
   const { records, runtime } = context;
-  const before = expirySecond(Math.floor(runtime.clock.wallMs() / 1000) + 1);
+  const before = firstNotDue(context);
   // Hosts that look at the same moment begin in different places.
   const first = Math.floor(runtime.chance.random() * expiryShards.length);
   let removed = 0;

@@ -7,11 +7,13 @@
  *
  * What is due is deleted, or moved to another storage class, only if it still is what was looked at, and a locked version stays.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import { dayMs } from '../../../proto/units.ts';
 import { stripeBytesMin } from '../../chunk/limits.ts';
 import { throttle } from '../../chunk/pacing/throttle.ts';
+import { agreedMs, noteDeleted } from '../../runtime/deletion.ts';
 import { walkRows } from '../../table/rows/walk-rows.ts';
 import { codeFor, parseStorageClass, type StorageClass } from '../container/policy.ts';
 import type { Context } from '../context.ts';
@@ -40,6 +42,9 @@ interface Sweep {
   readonly context: Context;
   readonly rules: readonly LifecycleRule[];
   readonly container: ContainerRow;
+  /** `project/bucket`. */
+  readonly path: string;
+  /** The agreed time when the sweep was taken. */
   readonly nowMs: number;
   readonly signal: AbortSignal;
   placeFor(name: string): Place;
@@ -61,6 +66,17 @@ const unlessKept = async (work: Promise<unknown>): Promise<number> => {
     if (hasCode(thrown, 'NOT_FOUND', 'FORBIDDEN', 'PRECONDITION_FAILED', 'CONTENDED', 'BUSY')) return 0;
     throw thrown;
   }
+};
+
+const expire = async (
+  sweep: Sweep,
+  action: string,
+  name: string,
+  work: Promise<unknown>,
+): Promise<number> => {
+  const count = await unlessKept(work);
+  noteDeleted(sweep.context.runtime, action, `${sweep.path}/${name}`, count);
+  return count;
 };
 
 const onlyIf =
@@ -104,7 +120,10 @@ const sweepObjects = async (sweep: Sweep): Promise<number> => {
       continue;
     }
     const [place, check] = [placeFor(step.name), onlyIf(step.row.upload)];
-    changed += await unlessKept(
+    changed += await expire(
+      sweep,
+      'lifecycle.expire',
+      step.name,
       container.versions ? objects.hide(place, check) : objects.remove(place, check),
     );
   }
@@ -120,7 +139,12 @@ const sweepVersions = async (sweep: Sweep): Promise<number> => {
   let before: { readonly name: string; readonly atMs: number; readonly noncurrent: number } | undefined;
   let marker: { readonly name: string; readonly row: ObjectRow; readonly versionId: string } | undefined;
   const deleteVersion = (name: string, versionId: string): Promise<number> =>
-    unlessKept(objects.deleteVersion(placeFor(name), versionId, { promotes: true }));
+    expire(
+      sweep,
+      'lifecycle.expire',
+      name,
+      objects.deleteVersion(placeFor(name), versionId, { promotes: true }),
+    );
   const asksTags = rules.some(
     ({ filter, noncurrent, noncurrentTransitions }) => filter.tags && (noncurrent ?? noncurrentTransitions),
   );
@@ -176,7 +200,12 @@ const sweepUploads = async (sweep: Sweep): Promise<number> => {
   for await (const { row } of walkRows(records.multiparts, container.id, { limit: listingPageRows })) {
     signal.throwIfAborted();
     if (isUploadExpired(rules, row, nowMs))
-      removed += await unlessKept(multiparts.abort(placeFor(row.name), row.upload));
+      removed += await expire(
+        sweep,
+        'lifecycle.abort',
+        row.name,
+        multiparts.abort(placeFor(row.name), row.upload),
+      );
   }
   return removed;
 };
@@ -203,7 +232,7 @@ const take = async ({ records }: Context, id: string, nowMs: number): Promise<Li
 const sweepBucket = async (
   context: Context,
   id: string,
-  { project, container: name, rules }: LifecycleRow,
+  { project, container: name, rules, sweptAtMs }: LifecycleRow,
   signal: AbortSignal,
 ): Promise<number> => {
   const container = await context.containers.find(project, name);
@@ -215,7 +244,8 @@ const sweepBucket = async (
   if (areMoving(rules) && !container.isGuarded) await context.containers.guard(project, name, container.id);
   const sweep: Sweep = {
     ...{ context, rules, container, signal },
-    nowMs: context.runtime.clock.wallMs(),
+    path: `${project}/${name}`,
+    nowMs: sweptAtMs,
     placeFor: (object) => placeOf({ project, container: name, object }, container),
   };
   return (await sweepObjects(sweep)) + (await sweepVersions(sweep)) + (await sweepUploads(sweep));
@@ -230,7 +260,8 @@ export const sweepLifecycles = async (context: Context, signal: AbortSignal): Pr
     limit: lifecyclePageRows,
   })) {
     await pace.take(row.rules.length, signal);
-    const nowMs = runtime.clock.wallMs();
+    const nowMs = agreedMs(runtime.clock);
+    if (nowMs === undefined) break;
     if (!isDue(row, nowMs)) continue;
     const taken = await take(context, id, nowMs);
     if (!taken) continue;

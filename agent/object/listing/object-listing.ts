@@ -1,5 +1,7 @@
 /** The objects of a container in order, as they look to a reader: with what POSTs said, without the expired. */
+
 import type { Uuid } from '../../../proto/ids.ts';
+import { earliestMs } from '../../runtime/deletion.ts';
 import type { Clock } from '../../runtime/ports.ts';
 import type { Page, TableRange } from '../../table/port.ts';
 import { listingPageRows } from '../limits.ts';
@@ -47,5 +49,5 @@ export const walkObjects = (
       })),
     };
   };
-  return walk(range, options, (row) => !isExpired(row, clock.wallMs()));
+  return walk(range, options, (row) => !isExpired(row, earliestMs(clock)));
 };

@@ -2,7 +2,9 @@
  * All versions of a container's objects: by name, and of one name the newest first, or all of it backwards. What expired is
  * shown as long as it is kept: a version is until it is deleted, and only what has the name itself goes by its time.
  */
+
 import type { Uuid } from '../../../proto/ids.ts';
+import { earliestMs } from '../../runtime/deletion.ts';
 import type { Clock } from '../../runtime/ports.ts';
 import type { Page, TableRange } from '../../table/port.ts';
 import { listingPageRows } from '../limits.ts';
@@ -103,7 +105,7 @@ export async function* walkVersions(
   };
   const kept = cursor(rangeOf(records.versions, keysEnd), marker && (await keyOf(marker)));
   const postsTo = postsByName(cursor(rangeOf(records.posts, keysEnd), keysFrom), order);
-  const isSeen = (row: ObjectRow): boolean => !isExpired(row, clock.wallMs());
+  const isSeen = (row: ObjectRow): boolean => !isExpired(row, earliestMs(clock));
 
   for (;;) {
     const [object, version] = await Promise.all([current.peek(), kept.peek()]);

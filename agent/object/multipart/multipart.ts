@@ -15,6 +15,7 @@
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import { newUuid, type Uuid } from '../../../proto/ids.ts';
 import type { ContentStore } from '../../chunk/port.ts';
+import { latestMs } from '../../runtime/deletion.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import { type Containers, noContainer } from '../container/containers.ts';
 import { diskClassFor } from '../container/policy.ts';
@@ -124,7 +125,7 @@ export const openMultiparts = ({
       >,
     ): Promise<MultipartRow> {
       const upload = newUuid();
-      const row = { ...made, upload, name: place.name, startedAtMs: runtime.clock.wallMs() };
+      const row = { ...made, upload, name: place.name, startedAtMs: latestMs(runtime.clock) };
       await multiparts.change(place.id, multipartKey(place.name, upload), () => row);
       if (await containers.confirm(place.project, place.container, place.id)) return row;
       await remove(place.id, place.name, upload);
@@ -172,7 +173,7 @@ export const openMultiparts = ({
           bytes: written.length,
           md5,
           ...(checksum && { checksum }),
-          atMs: runtime.clock.wallMs(),
+          atMs: latestMs(runtime.clock),
         });
       });
     },
@@ -200,7 +201,7 @@ export const openMultiparts = ({
         return parts.keep(place, upload, {
           ...{ number, upload: id, content: stored, bytes, md5 },
           ...(checksum && { checksum }),
-          atMs: runtime.clock.wallMs(),
+          atMs: latestMs(runtime.clock),
         });
       });
     },

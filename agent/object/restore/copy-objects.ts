@@ -2,6 +2,7 @@
  * Writes the rows of `saved-bucket.ts` under a new incarnation in a running cluster. The bytes are stored anew, under
  * this cluster's keys and with new upload ids, so the copy shares no reference with an original that still exists.
  */
+
 import { createHash } from 'node:crypto';
 import { ShoalError } from '../../../proto/error.ts';
 import type { Uuid } from '../../../proto/ids.ts';
@@ -13,6 +14,7 @@ import { readSavedContent } from '../../chunk/content/saved-content.ts';
 import { type Claim, type Content, type ContentStore, contentLength } from '../../chunk/port.ts';
 import type { ReadSavedChunk } from '../../flow/restoring.ts';
 import { requireRoom } from '../../membership/storage-room.ts';
+import { earliestMs } from '../../runtime/deletion.ts';
 import { codeFor, diskClassFor } from '../container/policy.ts';
 import type { Context } from '../context.ts';
 import { partClaims, uploadClaims } from '../gc/claim.ts';
@@ -192,7 +194,7 @@ export const copyObjects = async (
     const version = isCurrentVersion
       ? await records.versions.get(id, versionKey(name, old.versionId))
       : undefined;
-    if (table === 'object' && isExpired(old, runtime.clock.wallMs())) counts.expired++;
+    if (table === 'object' && isExpired(old, earliestMs(runtime.clock))) counts.expired++;
     if (table === 'object' && (old.large || manifestHeader in old.kept)) counts.referring++;
     if (version?.upload === renamed(old.upload)) return put(table, sortKey, version);
     requireRoom(context.members, 'restore the bucket');

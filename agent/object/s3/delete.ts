@@ -1,7 +1,9 @@
 /** DeleteObject and DeleteObjects. */
+
 import { asShoalError, hasCode } from '../../../proto/error.ts';
 import { mapLimit } from '../../base/map-limit.ts';
 import type { ApiAnswer } from '../../http/port.ts';
+import { earliestMs } from '../../runtime/deletion.ts';
 import { isExpired } from '../object-row.ts';
 import type { Place } from '../place.ts';
 import { deleteArchived } from '../version/archive.ts';
@@ -55,7 +57,7 @@ const deleteIf = async (
     await allow(context, ask, { name: 's3:GetObject', use: 'readObject' }, bucket, key, versionId);
   const holds = deleteCheck(conditions, key);
   const check: Check = (current) =>
-    holds(current && isExpired(current, runtime.clock.wallMs()) ? undefined : current);
+    holds(current && isExpired(current, earliestMs(runtime.clock)) ? undefined : current);
   const place = placeIn(bucket, key, ask.caller.asker);
   try {
     if (versionId !== undefined) {

@@ -1,6 +1,8 @@
 /** COPY, and PUT with X-Copy-From. */
+
 import { ShoalError } from '../../../proto/error.ts';
 import type { ApiAnswer } from '../../http/port.ts';
+import { latestMs } from '../../runtime/deletion.ts';
 import type { Context } from '../context.ts';
 import { headerText, manifestHeader, metadataHeaders } from '../metadata.ts';
 import { parseWanted, rawManifest } from '../multipart/manifest.ts';
@@ -63,7 +65,7 @@ const copyRow = async (
 ): Promise<{ readonly source: ObjectRow; readonly row: ObjectRow }> => {
   const { row } = found;
   const reader = readerOf(context, request);
-  const nowMs = context.runtime.clock.wallMs();
+  const nowMs = latestMs(context.runtime.clock);
   const factsOf = (source: ObjectRow): NewFacts => factsOfCopy(request.headers, nowMs, source);
   const asManifest = request.query.get('multipart-manifest') === 'get';
   if (asManifest && row.large) {

@@ -1,6 +1,8 @@
 /** What the headers of a PUT, POST or COPY say about an object. */
+
 import type { IncomingHttpHeaders } from 'node:http';
 import { ShoalError } from '../../../proto/error.ts';
+import { latestMs } from '../../runtime/deletion.ts';
 import type { Context } from '../context.ts';
 import { headerValueBytesMax } from '../limits.ts';
 import {
@@ -82,7 +84,7 @@ export const putFacts = (
   const detects = isTrue(headerText(headers, 'x-detect-content-type'));
   return factsOfPut(
     detects ? { ...headers, 'content-type': undefined } : headers,
-    runtime.clock.wallMs(),
+    latestMs(runtime.clock),
     contentType,
   );
 };

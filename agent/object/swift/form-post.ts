@@ -3,9 +3,11 @@
  * (`redirect`, `max_file_size`, `max_file_count`, `expires`, `signature`, `x_delete_at`, `x_delete_after`), then
  * the files; each is stored under the form's path with its own name behind it.
  */
+
 import { asShoalError, ShoalError } from '../../../proto/error.ts';
 import { apiPrefix } from '../../../proto/rest/route.ts';
 import type { ApiAnswer } from '../../http/port.ts';
+import { latestMs } from '../../runtime/deletion.ts';
 import type { Caller } from '../access/access-list.ts';
 import { parseExpires, signedBy, signingKeys } from '../access/signature.ts';
 import { type FormPart, formParts } from '../body/form.ts';
@@ -71,7 +73,7 @@ const storeFile = async (
   };
   const row = await storeObject(context, to, signed.caller, {
     source: file.body,
-    facts: factsOfPut(headers, context.runtime.clock.wallMs(), typeOfName(file.name)),
+    facts: factsOfPut(headers, latestMs(context.runtime.clock), typeOfName(file.name)),
     bytesMax: signed.fileBytesMax,
     signal: request.signal,
     how: 'ObjectCreated:Post',

@@ -1,8 +1,10 @@
 /** Objects over HTTP: GET, HEAD, POST, DELETE. Uploads are in `upload.ts`, copies in `copy.ts`. */
+
 import { createHash } from 'node:crypto';
 import { ShoalError } from '../../../proto/error.ts';
 import { apiPrefix } from '../../../proto/rest/route.ts';
 import type { ApiAnswer } from '../../http/port.ts';
+import { latestMs } from '../../runtime/deletion.ts';
 import { type Context, openPlace } from '../context.ts';
 import { headerText } from '../metadata.ts';
 import { encodeManifest, rawManifest } from '../multipart/manifest.ts';
@@ -193,7 +195,7 @@ export const updateObject = async (context: Context, request: Ask): Promise<ApiA
   if (request.query.has('version-id'))
     throw new ShoalError('BAD_REQUEST', 'POST to a specific version is not allowed');
   const { place } = await openPlace(context, 'writeObject', path, caller);
-  const nowMs = context.runtime.clock.wallMs();
+  const nowMs = latestMs(context.runtime.clock);
   let link: Link | undefined;
   await context.objects.post(place, (old) => {
     link = old.link;

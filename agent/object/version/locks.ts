@@ -7,8 +7,10 @@
  * A deletion seals the register first, and finds any lock that was acknowledged before; a lock that comes later finds
  * the seal, or, when that is gone with the version, looks for the version in vain.
  */
+
 import { ShoalError } from '../../../proto/error.ts';
 import { dayMs } from '../../../proto/units.ts';
+import { earliestMs } from '../../runtime/deletion.ts';
 import type { Clock } from '../../runtime/ports.ts';
 import type { DefaultRetention } from '../container/bucket-settings.ts';
 import type { ObjectRow } from '../object-row.ts';
@@ -54,7 +56,7 @@ export const openLocks = ({
     ): Promise<void> {
       await locks.change(place.id, keyOf(place, version), (row) => {
         if (row?.isSealed) throw gone(place);
-        return change(row ?? version.lock ?? {}, clock.wallMs());
+        return change(row ?? version.lock ?? {}, earliestMs(clock));
       });
       if (await isThere()) return;
       await clear(place, version);
@@ -63,10 +65,10 @@ export const openLocks = ({
 
     /** Before a version is deleted. Throws FORBIDDEN. */
     async seal(place: Place, version: Version, bypasses: boolean): Promise<void> {
-      if (!place.locking) return checkUnlocked(version, clock.wallMs(), bypasses);
+      if (!place.locking) return checkUnlocked(version, earliestMs(clock), bypasses);
       await locks.change(place.id, keyOf(place, version), (row) => {
         const lock = row ?? version.lock;
-        checkUnlocked({ lock }, clock.wallMs(), bypasses);
+        checkUnlocked({ lock }, earliestMs(clock), bypasses);
         return { ...lock, isSealed: true };
       });
     },

@@ -2,8 +2,10 @@
  * Looking up, deleting and bringing back versions of an object. The two doors differ in what a deletion means: Swift
  * takes a version away and nothing comes in its place; S3 shows the newest version that is left.
  */
+
 import { ShoalError } from '../../../proto/error.ts';
 import { newUuid, type Uuid } from '../../../proto/ids.ts';
+import { earliestMs, latestMs } from '../../runtime/deletion.ts';
 import { removalName } from '../events/event-rule.ts';
 import { isExpired, type ObjectRow, withPost } from '../object-row.ts';
 import type { Place } from '../place.ts';
@@ -55,7 +57,7 @@ export const openObjectVersions = (
 
   const findCurrent = async (place: Place): Promise<ObjectRow | undefined> => {
     const { row } = await look(place);
-    return row && !isExpired(row, runtime.clock.wallMs()) ? row : undefined;
+    return row && !isExpired(row, earliestMs(runtime.clock)) ? row : undefined;
   };
 
   /** A version that is no object's has no row whose stamp would order it: that of its own row does. */
@@ -176,7 +178,7 @@ export const openObjectVersions = (
     hide: (place: Place, check?: Check): Promise<string> =>
       run(place, async () => {
         const keeps = place.versions === 'enabled';
-        const plain = markerOf(newUuid(), runtime.clock.wallMs());
+        const plain = markerOf(newUuid(), latestMs(runtime.clock));
         const { before, mark, stamp } = await replace(
           place,
           async ({ row }) => {

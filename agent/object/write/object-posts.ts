@@ -1,5 +1,6 @@
 /** What is said of an object after it was stored, by POST and by S3's settings of one object: kept in rows of their own. */
 
+import { latestMs } from '../../runtime/deletion.ts';
 import type { NewFacts, ObjectRow } from '../object-row.ts';
 import type { Place } from '../place.ts';
 import { postKey } from '../records.ts';
@@ -30,7 +31,7 @@ export const openObjectPosts = (
       await expectPosts(place);
       const row = await get(place);
       const key = postKey(place.name, row.upload);
-      const facts = { ...s3FactsOf(row), ...factsOf(row), changedAtMs: runtime.clock.wallMs() };
+      const facts = { ...s3FactsOf(row), ...factsOf(row), changedAtMs: latestMs(runtime.clock) };
       await expireLater(place, { ...facts, upload: row.upload });
       await posts.put(place.id, key, { ...facts, upload: row.upload });
       const now = await objects.get(place.id, place.name);

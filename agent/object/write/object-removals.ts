@@ -1,6 +1,8 @@
 /** Removing objects: for a caller, because their time has come, or because their container is gone. */
+
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import { newUuid, type Uuid } from '../../../proto/ids.ts';
+import { agreedMs, earliestMs, latestMs } from '../../runtime/deletion.ts';
 import { removalName } from '../events/event-rule.ts';
 import { listingPageRows } from '../limits.ts';
 import { isExpired, type ObjectRow } from '../object-row.ts';
@@ -22,7 +24,7 @@ export const openObjectRemovals = (
     if (versionId !== undefined)
       return (await deleteVersion(place, versionId, { promotes: false })).versionId;
     return run(place, async () => {
-      const isGone = (row: ObjectRow): boolean => isExpired(row, runtime.clock.wallMs());
+      const isGone = (row: ObjectRow): boolean => isExpired(row, earliestMs(runtime.clock));
       const { before, mark, stamp } = await replace(
         place,
         async ({ row }) => {
@@ -33,7 +35,7 @@ export const openObjectRemovals = (
           decision.mark ? versionsOf(place, [decision.before.row, decision.mark.marker]) : [],
         async ({ row }) => {
           if (place.versions !== 'enabled' || !row || isGone(row)) return undefined;
-          const marker = await inOrder(place, markerOf(newUuid(), runtime.clock.wallMs()), row);
+          const marker = await inOrder(place, markerOf(newUuid(), latestMs(runtime.clock)), row);
           return { marker, keeps: true };
         },
       );
@@ -88,7 +90,8 @@ export const openObjectRemovals = (
     run(place, async () => {
       const nothing = async (): Promise<[]> => [];
       const judge = async ({ row }: { readonly row: ObjectRow | undefined }): Promise<undefined> => {
-        if (row?.upload !== upload || !isExpired(row, runtime.clock.wallMs())) throw noObject(place.name);
+        if (row?.upload !== upload || !isExpired(row, agreedMs(runtime.clock) ?? 0))
+          throw noObject(place.name);
       };
       const done = await replace(place, judge, nothing).catch((thrown: unknown) => {
         if (!hasCode(thrown, 'NOT_FOUND')) throw thrown;

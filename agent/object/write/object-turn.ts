@@ -8,6 +8,7 @@
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import { keyedSerial } from '../../base/serial.ts';
 import type { ContentStore } from '../../chunk/port.ts';
+import { earliestMs } from '../../runtime/deletion.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import type { Companion } from '../../table/port.ts';
 import { type Containers, noContainer } from '../container/containers.ts';
@@ -182,7 +183,7 @@ export const openObjectTurns = ({ runtime, records, content, containers, tell }:
       const place: Place = check ? { ...wanted, isGuarded: true } : wanted;
       const judge = async (seen: Seen): Promise<ObjectRow> => {
         try {
-          check?.(seen.row && isExpired(seen.row, runtime.clock.wallMs()) ? undefined : seen.row);
+          check?.(seen.row && isExpired(seen.row, earliestMs(runtime.clock)) ? undefined : seen.row);
         } catch (thrown) {
           await undo(place, made);
           throw thrown;

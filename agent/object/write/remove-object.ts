@@ -1,5 +1,7 @@
 /** Deleting an object for a caller, as its container deals with versions. */
+
 import { hasCode, ShoalError } from '../../../proto/error.ts';
+import { earliestMs } from '../../runtime/deletion.ts';
 import type { Caller } from '../access/access-list.ts';
 import { authorize, type Context, openPlace } from '../context.ts';
 import type { ObjectPath } from '../name.ts';
@@ -79,7 +81,7 @@ const removeNull = async (context: Context, place: Place): Promise<string> => {
 const markDeleted = async (context: Context, place: Place): Promise<string> => {
   let wasThere = false;
   const marker = await context.objects.hide(place, (row) => {
-    wasThere = row !== undefined && !isExpired(row, context.runtime.clock.wallMs());
+    wasThere = row !== undefined && !isExpired(row, earliestMs(context.runtime.clock));
   });
   if (wasThere) return marker;
   throw new ShoalError('NOT_FOUND', `There is no object ${JSON.stringify(place.name)}.`, {

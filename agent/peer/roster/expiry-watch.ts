@@ -1,4 +1,4 @@
-/** Notices that a host's time on the roster has run out, by this host's clock, which may jump. */
+/** Notices that a host's time on the roster has run out, by the agreed time, which may jump. */
 import type { HostId } from '../../../proto/ids.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import { expiryLookMs } from '../limits.ts';

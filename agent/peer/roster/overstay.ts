@@ -5,7 +5,9 @@
  *
  * One after the other, in the order in which their time ran out: each is asked about among those who are left.
  */
+
 import type { HostId } from '../../../proto/ids.ts';
+import { earliestMs } from '../../runtime/deletion.ts';
 import type { Clock } from '../../runtime/ports.ts';
 import { expiryLookMs } from '../limits.ts';
 import type { RosterMember } from './roster-chain.ts';
@@ -44,7 +46,7 @@ export const overstays = (
   };
   return {
     has(host) {
-      const [now, wallMs] = [clock.monotonicMs(), clock.wallMs()];
+      const [now, wallMs] = [clock.monotonicMs(), earliestMs(clock)];
       const isFresh = now - known.atMs < expiryLookMs && Math.abs(wallMs - known.wallMs) < expiryLookMs;
       if (!isFresh || known.members !== members())
         known = { members: members(), atMs: now, wallMs, hosts: overstaying(members(), wallMs, isNeeded) };

@@ -6,6 +6,7 @@
  * Two chains can part in one way only: an operator forced a host out here while a majority elsewhere decided
  * something. What was voted then replaces what was forced, and of two forced steps one wins on all hosts.
  */
+
 import { ShoalError } from '../../../proto/error.ts';
 import type { ClusterId, HostId } from '../../../proto/ids.ts';
 import {
@@ -16,6 +17,7 @@ import {
 } from '../../../proto/message/roster.ts';
 import { serial } from '../../base/serial.ts';
 import { type AcceptorState, type Answer, emptyState } from '../../register/acceptor.ts';
+import { earliestMs } from '../../runtime/deletion.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import { checker } from '../check.ts';
 import {
@@ -131,10 +133,10 @@ export const openRoster = async (
   };
   const overstaying = overstays(clock, () => state.members);
   const isIn = (member: RosterMember | undefined): boolean =>
-    member !== undefined && (!isOver(member, clock.wallMs()) || overstaying.has(member.hostId));
+    member !== undefined && (!isOver(member, earliestMs(clock)) || overstaying.has(member.hostId));
   const expiry = expiryWatch(world.runtime, {
     ...{ members: () => state.members, isIn },
-    isOver: (member) => isOver(member, clock.wallMs()),
+    isOver: (member) => isOver(member, earliestMs(clock)),
     changed: () => tell([]),
   });
 
@@ -211,7 +213,7 @@ export const openRoster = async (
     list: () => [...state.members.values()].filter(isIn),
     isOver(hostId) {
       const member = state.members.get(hostId);
-      return member !== undefined && isOver(member, clock.wallMs());
+      return member !== undefined && isOver(member, earliestMs(clock));
     },
     setNeeded: overstaying.setNeeded,
     tale: () => ({ base: snapshotOf(base), steps: [...steps] }),

@@ -8,7 +8,7 @@
  *             register   no news up to F        now all hold     no disk lost,      register
  *                                               the same to F    no new layout
  *
- *  - F is an hour ago by the slowest of the owners' clocks, so a fence meets stragglers only. New stamps go above it.
+ *  - F is an hour ago by the slowest of the owners' clocks and the agreed time, so a fence meets stragglers only. New stamps go above it.
  *  - The decision is a change of the partition's register, from "epoch e is on" to "e has ended, at F". Whoever doubts begins
  *    the next epoch, and thereby learns whether e was decided, or that it never will be. So a round may die at any step, and
  *    two may race: an epoch has one collector, and an owner that missed the end asks the register, or adopts.
@@ -27,7 +27,8 @@ import type { NamedGroup } from '../../../proto/message/row.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Ballot } from '../../register/ballot.ts';
 import type { Partition } from '../../ring/port.ts';
-import type { Clock, Log, Timers } from '../../runtime/ports.ts';
+import { agreedMs, noteDeleted } from '../../runtime/deletion.ts';
+import type { Clock, Log, Runtime, Timers } from '../../runtime/ports.ts';
 import { type Reconciler, startReconciler } from '../../runtime/reconciler.ts';
 import type { KeyValue } from '../../store/key-value.ts';
 import type { Reindexer } from '../growth/reindexer.ts';
@@ -51,7 +52,7 @@ export interface CollectSettings {
   readonly collectEveryMs?: number;
 }
 
-export interface CollectorWorld {
+export interface CollectorWorld extends Pick<Runtime, 'onDeleted'> {
   readonly self: HostId;
   readonly ring: RowRing;
   readonly reindexer: Pick<Reindexer, 'isReady' | 'check'>;
@@ -155,8 +156,10 @@ export const collector = (world: CollectorWorld, settings: CollectSettings = {})
       }
       return { left, isEven };
     };
+    const nowMs = agreedMs(world.clock);
+    if (nowMs === undefined) return;
     const clocks = await tell(nothingCollected, null);
-    const oldMs = Math.floor(Math.min(...clocks.map(({ wallMs }) => wallMs)) - ageMs);
+    const oldMs = Math.floor(Math.min(nowMs, ...clocks.map(({ wallMs }) => wallMs)) - ageMs);
     const hasTombstones = oldestTombstone(keyValue, partition, oldMs + 1) !== undefined;
     const deletedTo = isOneVersion(world) ? oldDeleted(partition) : undefined;
     if (deletedTo === undefined && !hasTombstones) return;
@@ -184,6 +187,7 @@ export const collector = (world: CollectorWorld, settings: CollectSettings = {})
     const stood = await tell(begun, { upTo, isOld: true });
     if (!stood.every(({ stands }) => stands)) return;
     const decided = await decide(partition, begun.epoch, upTo);
+    if (decided.decided === begun.epoch) noteDeleted(world, 'tombstone.collect', `partition ${partition}`);
     // Another epoch may have come in between: then they need their fences no more.
     await tell(decided, null);
     if (clears && decided.decided === begun.epoch) log.debug('cleared deleted registers', { partition });

@@ -141,6 +141,16 @@ export const upkeepRoutes = {
     answer: Type.Object({ givenUp: Type.Array(Type.String()) }),
     status: 202,
   }),
+  /** Ends the hold on deletion after a jump of all clocks. `jumpMs` is 0 if there was none. */
+  acceptClock: route({
+    api: 'cluster',
+    name: 'acceptClock',
+    method: 'POST',
+    path: '/v1/clock/accept',
+    policy: 'admin',
+    answer: Type.Object({ time: Type.String(), jumpMs: Type.Number() }),
+    status: 200,
+  }),
   showScrub: route({
     api: 'cluster',
     name: 'showScrub',

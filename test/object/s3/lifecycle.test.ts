@@ -1,6 +1,8 @@
 /** Lifecycle rules: read, written, and obeyed. */
+
 import test, { type ExecutionContext } from 'ava';
 import { sweepLifecycles } from '../../../agent/object/lifecycle/lifecycle-sweep.ts';
+import { jumpClock } from '../../fake/clock-jump.ts';
 import { serveS3, text, texts } from './serve.ts';
 
 const day = 86_400_000;
@@ -264,4 +266,14 @@ test('a bucket is swept once a day, and anew when it gets other rules', async (t
   t.not(await sweptAtMs(), atNoon);
   await s3.rules(`${prefix('b')}${after(1)}`);
   t.is(await s3.pass(0.3), 1);
+});
+
+test('no rule acts after a jump of all clocks', async (t) => {
+  const { objects, put, rules, pass } = await aging(t);
+  await rules(prefix('') + after(30));
+  await put('a');
+  const correct = jumpClock(objects.runtime.clock, 40 * day);
+  t.is(await pass(1), 0);
+  correct();
+  t.is(await pass(30), 1);
 });

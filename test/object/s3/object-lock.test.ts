@@ -1,5 +1,7 @@
 /** Object lock: versions that cannot be deleted, by either door. */
+
 import test, { type ExecutionContext } from 'ava';
+import { jumpClock } from '../../fake/clock-jump.ts';
 import { serveS3, text } from './serve.ts';
 
 const day = 86_400_000;
@@ -157,4 +159,20 @@ test('a hold that races with the deletion either comes first or finds nothing', 
     t.is(held.status === 200, there, `hold ${held.status}, deletion ${removed.status}`);
     t.is(removed.status === 204, !there);
   }
+});
+
+test('a jump of all clocks, either way, shortens no retention', async (t) => {
+  const s3 = await locking(t);
+  const { clock } = s3.objects.runtime;
+  await s3.call('PUT', '/vault?object-lock', {
+    body: '<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention><Mode>COMPLIANCE</Mode><Days>30</Days></DefaultRetention></Rule></ObjectLockConfiguration>',
+  });
+  const correct = jumpClock(clock, -40 * day);
+  const id = await s3.put();
+  correct();
+  jumpClock(clock, 40 * day);
+  t.is((await s3.remove(id)).code, 'AccessDenied');
+  t.is((await s3.retain(id, 'GOVERNANCE', s3.later(41 * day))).code, 'AccessDenied');
+  s3.pass(31 * day);
+  t.is((await s3.remove(id)).status, 204);
 });
