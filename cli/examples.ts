@@ -216,10 +216,14 @@ backup target add nas --url /mnt/nas/shoal --key-file recovery.key --every 6h --
 backup target list
 backup target show offsite
 backup target set offsite --bandwidth 20M --keep-daily 14
+backup target set offsite --at 02:30 --zone Europe/Berlin
 backup target remove nas
 backup run --wait
 backup status
 backup cancel offsite
+backup prune offsite
+backup pin 20261226-163212-9f3c1a
+backup unpin 20261226-163212-9f3c1a
 backup list
 backup verify --target offsite
 backup contents

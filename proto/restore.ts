@@ -17,6 +17,8 @@ export interface RestoreRequest {
   /** A cluster's id or name. */
   readonly cluster?: string | undefined;
   readonly keepsStopped: boolean;
+  /** The new cluster's backups must never be taken for those of the cloud. */
+  readonly isDrill?: boolean | undefined;
 }
 
 export interface RestoreNote {

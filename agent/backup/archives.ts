@@ -4,15 +4,19 @@ import { secondMs } from '../../proto/units.ts';
 import { boundedMap } from '../base/bounded-map.ts';
 import { mapLimit } from '../base/map-limit.ts';
 import { type Gate, gate } from '../chunk/pacing/gate.ts';
+import { type Formats, fixedFormats } from '../membership/formats.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import type { Tables } from '../table/port.ts';
 import { openBandwidth, type Pace } from './archive/bandwidth.ts';
+import { knownOf, openCatalogs } from './archive/catalog.ts';
 import { damageOf, reportingStore } from './archive/damage.ts';
 import { findLost, type OwnFolder } from './archive/find-lost.ts';
 import { readsMax, uploadsMax } from './archive/limits.ts';
+import { type Descent, descentOf, type Lineage } from './archive/lineage.ts';
 import { checkMarker, repairMarker } from './archive/marker.ts';
 import { dataFolder, lastSegment } from './archive/names.ts';
 import { archiveIn } from './archive/open-archive.ts';
+import { pinBackup } from './archive/pin-backup.ts';
 import { prune } from './archive/prune.ts';
 import { type SealedStore, sealedStore } from './archive/sealed-store.ts';
 import { openSentIndexes, type SentIndex } from './archive/sent-index.ts';
@@ -57,10 +61,14 @@ export const openArchives = (parts: {
   readonly clusterId: string;
   readonly targets: Pick<Targets, 'get'>;
   readonly checks: Checks;
+  readonly formats?: Pick<Formats, 'level' | 'require'>;
+  /** Default: a cluster that was not restored. */
+  descent?(): Promise<Descent>;
 }): OwnArchives => {
   const { runtime, tables, clusterId, targets, checks } = parts;
   const { clock } = runtime;
   const indexOf = openSentIndexes(tables);
+  const catalogOf = openCatalogs(tables, parts.formats ?? fixedFormats());
   const bandwidth = openBandwidth(runtime, tables);
   const links = boundedMap<string, Link>(linksMax);
 
@@ -157,6 +165,12 @@ export const openArchives = (parts: {
     await link.pace(link.limit.bytesPerSecond, bytes, signal);
   };
 
+  const lineageAbove = async (target: Target, above: number): Promise<Lineage | undefined> => {
+    const sequence = await catalogOf(target.id).nextSequence(above);
+    if (sequence === undefined) return undefined;
+    return { ...((await parts.descent?.()) ?? descentOf(undefined, false)), sequence };
+  };
+
   return {
     indexOf,
     pace,
@@ -199,8 +213,11 @@ export const openArchives = (parts: {
           hasSpares: options?.hasSpares ?? false,
           uploads: linkOf(target).uploads,
           pace: (bytes, inner) => pace(target, bytes, inner),
-          committed: async (manifest) =>
-            void (await checks.change(target.id, (check) => withCommit(check, manifest))),
+          nextLineage: () => lineageAbove(target, 0),
+          async committed(manifest) {
+            await catalogOf(target.id).add(knownOf(manifest));
+            await checks.change(target.id, (check) => withCommit(check, manifest));
+          },
         },
         signal,
       ),
@@ -211,6 +228,23 @@ export const openArchives = (parts: {
       await findLost(await folderOf(target, signal), { suspects, isAlone: true }, signal);
       await checks.change(target.id, (check) => withRepair(check, suspects));
     },
+    async nextLineage(target, signal) {
+      // The target may be ahead of a cluster that has lost its latest records.
+      const { backups } = await archiveIn(runtime, (await folderOf(target, signal)).store).backups(
+        clusterId,
+        signal,
+      );
+      return lineageAbove(target, backups[0]?.lineage?.sequence ?? 0);
+    },
+    pins: (target) => catalogOf(target.id).pins(),
+    async setPinned(target, id, isPinned, signal) {
+      const catalog = catalogOf(target.id);
+      const read = async () =>
+        archiveIn(runtime, await storeOf(target, signal)).backup(clusterId, id, signal);
+      if (isPinned) return pinBackup(catalog, read);
+      // A pin can be removed from a backup that is lost, but a mistyped id is an error.
+      await ((await catalog.pins()).includes(id) ? catalog.setPinned(id, false) : read());
+    },
     async prune(target, options) {
       const { damagedIds = [], newestId } = await checks.get(target.id);
       const folder = await folderOf(target, options.signal);
@@ -218,6 +252,7 @@ export const openArchives = (parts: {
         {
           ...folder,
           store: reporting(target, folder.store),
+          catalog: catalogOf(target.id),
           retention: target.retention,
           damagedIds,
           newestId,
@@ -227,6 +262,8 @@ export const openArchives = (parts: {
     },
     async forget(targetId, signal) {
       await indexOf(targetId).forgetAll(signal);
+      const catalog = catalogOf(targetId);
+      for (const { id } of await catalog.all()) await catalog.delete(id);
       await bandwidth.forget(targetId);
       await checks.delete(targetId);
     },

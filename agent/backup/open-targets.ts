@@ -14,6 +14,7 @@ import type { OwnRoster } from '../peer/roster/roster.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import { type Reconciler, startReconciler } from '../runtime/reconciler.ts';
 import type { Tables } from '../table/port.ts';
+import type { Descent } from './archive/lineage.ts';
 import { openArchives } from './archives.ts';
 import { checkFindings } from './check-findings.ts';
 import { openChecks } from './checks.ts';
@@ -52,6 +53,7 @@ export const openBackupTargets = (parts: {
   readonly stopping: AbortSignal;
   /** A target was added, changed or removed. */
   onChange?(): void;
+  descent(): Promise<Descent>;
 }): BackupTargets => {
   const { runtime, tables, rpc, members, formats } = parts;
   const reporter = (): HostId =>

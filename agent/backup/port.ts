@@ -1,5 +1,6 @@
 /** The targets of a running cluster, and the archives at them. */
 import type { Retention } from '../../proto/rest/cluster/backup-target.ts';
+import type { Lineage } from './archive/lineage.ts';
 import type { Archive, ArchiveWriter, Pruned, PruneOptions, TargetAccess } from './archive/port.ts';
 
 /** Holds secrets: never log, show or journal it. */
@@ -12,6 +13,9 @@ export interface Target extends TargetAccess {
   readonly everyMs: number | null;
   /** All data is read back within this time. null: only on request. Absent: the default. */
   readonly verifyEveryMs?: number | null;
+  /** `HH:MM` in `timeZone`, by default UTC. Without it, the interval counts from the last run. */
+  readonly timeOfDay?: string | null;
+  readonly timeZone?: string;
   readonly retention: Retention;
   /** For all hosts together. null: no limit. */
   readonly bytesPerSecond: number | null;
@@ -19,6 +23,8 @@ export interface Target extends TargetAccess {
   readonly buckets: readonly string[];
   /** No scheduled backup starts. */
   readonly isPaused: boolean;
+  /** It refused writes when it was last checked. It is then paused, and serves only to verify and restore. */
+  readonly isReadOnly?: boolean;
   /** A host that was removed after this version of the roster knows the secrets, and the operator has not been asked about it. */
   readonly rosterVersion?: number;
   /** Removed hosts that know the secrets. A key rotation sets it, and no backup is made until the target is resumed. */
@@ -56,6 +62,11 @@ export interface Archives {
   isDamaged(target: Target, backupId: string): Promise<boolean>;
   /** A time before which backups may need a damaged object, or 0. */
   damageFoundAtMs(target: Target): Promise<number>;
+  /** For the start of a run. Undefined until every host is upgraded. */
+  nextLineage(target: Target, signal: AbortSignal): Promise<Lineage | undefined>;
+  pins(target: Target): Promise<readonly string[]>;
+  /** For a backup of this cluster. Throws NOT_FOUND and CONFLICT. */
+  setPinned(target: Target, backupId: string, isPinned: boolean, signal: AbortSignal): Promise<void>;
   /** Applies the retention and deletes what nothing needs. Safe to repeat. A target that refuses deletes is no error. */
   prune(target: Target, options: PruneOptions): Promise<Pruned>;
 }

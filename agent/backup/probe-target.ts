@@ -1,4 +1,7 @@
-/** Before a target is recorded, every host proves that it can write to it and read what another host wrote. */
+/**
+ * Before a target is recorded, every host proves that it can write to it and read what another host wrote. Of an archive that
+ * is read-only or full, they prove that they can read it.
+ */
 import { stat } from 'node:fs/promises';
 import { parseTargetUrl } from '../../proto/backup-target.ts';
 import { asShoalError, hasCode, ShoalError } from '../../proto/error.ts';
@@ -6,6 +9,7 @@ import { newHexId } from '../../proto/ids.ts';
 import { secondMs } from '../../proto/units.ts';
 import { deadline } from '../base/deadline.ts';
 import { mapLimit } from '../base/map-limit.ts';
+import type { Formats } from '../membership/formats.ts';
 import type { Member, Members } from '../membership/port.ts';
 import type { Rpc } from '../peer/port.ts';
 import type { Runtime } from '../runtime/ports.ts';
@@ -21,9 +25,12 @@ const method = 'backup.probe';
 const idleMs = 10 * secondMs;
 const probeMs = 25 * secondMs;
 const hostsAtOnce = 32;
+/** An older host can only probe by writing. */
+const unwritableTargetLevel = 10;
 
 export interface Probed {
   readonly warnings: string[];
+  readonly isReadOnly: boolean;
   readonly region: string | undefined;
 }
 
@@ -37,6 +44,7 @@ export type ProbeTarget = (
 export const openProbe = (parts: {
   readonly runtime: Runtime;
   readonly rpc: Rpc;
+  readonly formats: Pick<Formats, 'level'>;
   readonly members: Members;
   readonly clusterId: string;
   /** The host's data directory. */
@@ -65,9 +73,10 @@ export const openProbe = (parts: {
   };
 
   rpc.handle(method, async (_from, body) => {
-    const { access, name } = body as { access: TargetAccess; name: string };
+    const { access, name } = body as { access: TargetAccess; name: string | null };
     using time = limit(access);
     await checkMarker(openStore(runtime.clock, access, idleMs), access.key, time.signal);
+    if (name === null) return isOnOwnDisk(access);
     const store = sealedOf(access);
     if (!(await store.get(name, time.signal)))
       throw new ShoalError('NOT_FOUND', `${store.label} is not the same place there as on the other hosts`);
@@ -76,11 +85,12 @@ export const openProbe = (parts: {
   });
 
   /** Two targets in one place would prune each other's running backups. */
-  const requireAnotherPlace = async (target: Target, other: Target, name: string): Promise<void> => {
+  const requireAnotherPlace = async (target: Target, other: Target, name: string | null): Promise<void> => {
     using time = deadline('look at another target', idleMs, parts.stopping);
     const isSame =
       (other.url === target.url && other.endpoint === target.endpoint) ||
-      (other.key === target.key &&
+      (name !== null &&
+        other.key === target.key &&
         (await sealedOf(other)
           .get(name, time.signal)
           .catch(() => undefined)));
@@ -91,7 +101,7 @@ export const openProbe = (parts: {
       );
   };
 
-  const askHosts = async (access: TargetAccess, name: string): Promise<string[]> => {
+  const askHosts = async (access: TargetAccess, name: string | null): Promise<string[]> => {
     const [unchecked, local]: [string[], string[]] = [[], []];
     const ask = async ({ hostId, name: host }: Member): Promise<void> => {
       if (!members.isReachable(hostId)) return void unchecked.push(host);
@@ -131,6 +141,25 @@ export const openProbe = (parts: {
     return isRefused ? [warning] : [];
   };
 
+  const probeUnwritable = async (
+    target: Target,
+    others: readonly Target[],
+    refusal: ShoalError,
+  ): Promise<Omit<Probed, 'region'>> => {
+    const isReadOnly = refusal.code === 'FORBIDDEN';
+    using time = limit(target);
+    const [own] = await Array.fromAsync(
+      sealedOf(target).list(folderOf(parts.clusterId, 'backups'), time.signal),
+    );
+    // A read-only target is never pruned, and may well be a copy of another.
+    const witness = own && !isReadOnly ? own.name : null;
+    await Promise.all(others.map((other) => requireAnotherPlace(target, other, witness)));
+    const advice = isReadOnly
+      ? 'The target is read-only and gets no backups. It serves to verify and restore'
+      : 'Add space, or lower the retention and run "shoal backup prune"';
+    return { isReadOnly, warnings: [`${advice}. ${refusal.message}`, ...(await askHosts(target, null))] };
+  };
+
   return async (target, others, { isNew }) => {
     const plain = openStore(runtime.clock, target, idleMs);
     const store = sealedStore(plain, target.key);
@@ -138,7 +167,15 @@ export const openProbe = (parts: {
     {
       using time = limit(target);
       await (isNew ? ensureMarker : checkMarker)(plain, target.key, time.signal);
-      await writeAndRead(store, name, time.signal);
+      try {
+        await writeAndRead(store, name, time.signal);
+      } catch (thrown) {
+        if (!hasCode(thrown, 'FORBIDDEN', 'DISK_FULL') || parts.formats.level() < unwritableTargetLevel)
+          throw thrown;
+        // Wrong credentials must not end the backups to a target that is in use.
+        if (thrown.code === 'FORBIDDEN' && !isNew && !target.isPaused) throw thrown;
+        return { ...(await probeUnwritable(target, others, thrown)), region: plain.region?.() };
+      }
     }
     const clean = async (): Promise<string[]> => {
       using time = limit(target);
@@ -146,7 +183,11 @@ export const openProbe = (parts: {
     };
     try {
       await Promise.all(others.map((other) => requireAnotherPlace(target, other, name)));
-      return { warnings: [...(await askHosts(target, name)), ...(await clean())], region: plain.region?.() };
+      return {
+        isReadOnly: false,
+        warnings: [...(await askHosts(target, name)), ...(await clean())],
+        region: plain.region?.(),
+      };
     } catch (thrown) {
       if (!hasCode(thrown, 'TIMEOUT')) await clean().catch(() => {});
       throw thrown;

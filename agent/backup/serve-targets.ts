@@ -14,7 +14,8 @@ import type { Roster } from '../peer/roster/roster.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import type { Checks } from './checks.ts';
 import type { Archives, Target } from './port.ts';
-import type { ProbeTarget } from './probe-target.ts';
+import type { Probed, ProbeTarget } from './probe-target.ts';
+import { checkTimeOfDay } from './run/time-of-day.ts';
 import { verifyEveryMsDefault } from './scheduled-checks.ts';
 import { nameTaken, type TargetRecords } from './targets.ts';
 import type { Verifier } from './verify.ts';
@@ -27,12 +28,27 @@ const defaults = {
   isPaused: false,
 };
 
-const changed = ({ exposedTo, ...target }: Target, changes: TargetChanges): Target => ({
-  ...target,
-  ...(exposedTo && changes.isPaused !== false && { exposedTo }),
-  ...changes,
-  retention: { ...target.retention, ...changes.retention },
-});
+/** An older host would start backups at other times. */
+const timeOfDayLevel = 10;
+
+/** Throws BAD_REQUEST. */
+const changed = ({ exposedTo, timeOfDay, timeZone, ...target }: Target, changes: TargetChanges): Target => {
+  const keepsTime = timeOfDay && changes.timeOfDay !== null && changes.everyMs !== null;
+  const next = {
+    ...target,
+    ...(exposedTo && changes.isPaused !== false && { exposedTo }),
+    ...(keepsTime && { timeOfDay, ...(timeZone && { timeZone }) }),
+    ...changes,
+    retention: { ...target.retention, ...changes.retention },
+  };
+  checkTimeOfDay(next);
+  return next;
+};
+
+const withAccess = (target: Target, probed: Probed | undefined): Target =>
+  probed
+    ? { ...target, isReadOnly: probed.isReadOnly, isPaused: target.isPaused || probed.isReadOnly }
+    : target;
 
 /** Names each field, so that no secret is shown by accident. */
 const targetView = (target: Target): ShownTarget => {
@@ -42,6 +58,8 @@ const targetView = (target: Target): ShownTarget => {
     ...{ name, url, ...(endpoint && { endpoint }), ...(region && { region }) },
     ...{ everyMs, retention, bytesPerSecond, buckets: [...buckets], isPaused, createdAtMs },
     verifyEveryMs: target.verifyEveryMs === undefined ? verifyEveryMsDefault : target.verifyEveryMs,
+    ...(target.timeOfDay && { timeOfDay: target.timeOfDay, timeZone: target.timeZone ?? 'UTC' }),
+    ...(target.isReadOnly && { isReadOnly: true }),
     ...(target.exposedTo && { exposedTo: [...target.exposedTo] }),
   };
 };
@@ -61,6 +79,9 @@ export const serveTargets = (parts: {
 }): void => {
   const { http, formats, targets, checks, verifier, probe } = parts;
   const requireLevel = (): void => formats.require(7, 'use backups');
+  const requireLevelFor = ({ timeOfDay }: TargetChanges): void => {
+    if (timeOfDay) formats.require(timeOfDayLevel, 'give a schedule a time of day');
+  };
   const targetOf = ({ params }: Call): Promise<Target> => {
     requireLevel();
     return targets.choose(params.target ?? '');
@@ -70,6 +91,7 @@ export const serveTargets = (parts: {
 
   http.serve(routes.addBackupTarget, async ({ body: { name, url, key, ...settings }, record }) => {
     requireLevel();
+    requireLevelFor(settings);
     if (!/^[a-z0-9][\w.-]*$/i.test(name))
       throw new ShoalError(
         'BAD_REQUEST',
@@ -79,8 +101,9 @@ export const serveTargets = (parts: {
     const createdAtMs = parts.runtime.clock.wallMs();
     const rosterVersion = parts.roster.position().version;
     const asked = changed({ ...defaults, id: newHexId(), name, url, key, createdAtMs }, settings);
-    const { warnings, region } = await probe(asked, await othersThan(asked), { isNew: true });
-    const target = { ...asked, rosterVersion, ...(region && { region }) };
+    const probed = await probe(asked, await othersThan(asked), { isNew: true });
+    const { warnings, region } = probed;
+    const target = { ...withAccess(asked, probed), rosterVersion, ...(region && { region }) };
     await targets.add(target);
     record('backup_target.add', name, { url });
     await parts.targetsChanged();
@@ -100,10 +123,12 @@ export const serveTargets = (parts: {
     const { body } = call;
     const before = await targetOf(call);
     const changesAccess = body.endpoint ?? body.region ?? body.credentials ?? body.caCertificate;
-    const probed = changesAccess
-      ? await probe(changed(before, body), await othersThan(before), { isNew: false })
-      : undefined;
-    const target = await targets.change(before, (current) => changed(current, body));
+    requireLevelFor(body);
+    const probed =
+      changesAccess || (before.isReadOnly && body.isPaused === false)
+        ? await probe(changed(before, body), await othersThan(before), { isNew: false })
+        : undefined;
+    const target = await targets.change(before, (current) => withAccess(changed(current, body), probed));
     call.record('backup_target.set', target.name, { fields: Object.keys(body).join(', ') });
     await parts.targetsChanged();
     return { body: { target: targetView(target), warnings: probed?.warnings ?? [] } };
@@ -124,6 +149,7 @@ export const serveTargets = (parts: {
     const archive = await parts.archives.open(target, call.signal);
     const { backups, unreadable } = await archive.backups(undefined, call.signal);
     const { intactIds = [], damagedIds = [] } = await checks.get(target.id);
+    const pins = await parts.archives.pins(target);
     const stateOf = (id: string) =>
       damagedIds.includes(id) ? 'damaged' : intactIds.includes(id) ? 'intact' : 'unverified';
     const views = backups.map(
@@ -143,10 +169,19 @@ export const serveTargets = (parts: {
             sentBytes: rest.sentBytes ?? null,
             warnings: [...rest.warnings],
           },
+          isDrill: rest.lineage?.role === 'drill',
+          isPinned: clusterId === parts.clusterId && pins.includes(id),
           state: stateOf(id),
         }) as const,
     );
     return { body: { backups: views, unreadable: [...unreadable] } };
+  });
+
+  http.serve(routes.pinBackup, async (call) => {
+    const [target, id] = [await targetOf(call), call.params.backup ?? ''];
+    await parts.archives.setPinned(target, id, call.body.isPinned, call.signal);
+    call.record(call.body.isPinned ? 'backup.pin' : 'backup.unpin', id, { target: target.name });
+    return {};
   });
 
   http.serve(routes.verifyBackup, async (call) => {

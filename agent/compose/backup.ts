@@ -1,4 +1,6 @@
 /** Opens the parts of backup, which stand on all services. */
+
+import { descentOf } from '../backup/archive/lineage.ts';
 import { openBackupTargets } from '../backup/open-targets.ts';
 import type { BackupSample, Runs } from '../backup/run/open-runs.ts';
 import type { Api } from '../http/frame.ts';
@@ -31,6 +33,7 @@ export const openBackup = (
     http: operatorApi,
     clusterId,
     onChange: () => runs.refresh(),
+    descent: async () => descentOf(await origin(), core.config.profile === 'rehearsal'),
   });
   core.closing('backup targets', backupTargets.stop);
   core.addHealthCheck(backupTargets.findings);

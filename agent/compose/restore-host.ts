@@ -11,6 +11,7 @@ import {
   restoreReportFile,
   withheldSettingsFile,
 } from '../../proto/restore.ts';
+import { isDrill, restoredRole } from '../backup/archive/lineage.ts';
 import { openArchive } from '../backup/archive/open-archive.ts';
 import type { Archive, Manifest } from '../backup/archive/port.ts';
 import { chooseBackup } from '../backup/restore/choose-backup.ts';
@@ -117,6 +118,12 @@ const fill = async (
     { runtime, say, archive, pending, disks, tables: reopened(core.tables), content: core.chunks.content },
     { ...request, manifest, withhold },
   );
+  const role = restoredRole(manifest, request, core.config.profile === 'rehearsal');
+  await pending.changeSource((source) => source && { ...source, lineage: manifest.lineage, role });
+  if (isDrill(manifest)) {
+    const text = 'A drill made this backup, not the cloud that the drill was restored from.';
+    notes.push({ kind: 'changed', type: 'backup', id: manifest.id, name: null, text });
+  }
   for (const [name, value] of Object.entries(settings.applied))
     await core.settings.change(findKey(name), value);
   if (Object.keys(settings.withheld).length > 0)

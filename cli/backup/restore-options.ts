@@ -9,11 +9,12 @@ export interface RestoreOptions extends TargetOptions {
   readonly backup?: string;
   readonly fromCluster?: string;
   readonly stopped?: true;
+  readonly drill?: true;
 }
 
 export const restoreOptionNames: readonly string[] = [
   ...['from', 'endpoint', 'region', 'credentialsFile', 'caFile', 'keyFile'],
-  ...['backup', 'fromCluster', 'stopped'],
+  ...['backup', 'fromCluster', 'stopped', 'drill'],
 ];
 
 export const restoreOptions = (command: Command): Command =>
@@ -26,7 +27,8 @@ export const restoreOptions = (command: Command): Command =>
     .option('--key-file <file>', "the target's recovery key")
     .option('--backup <id>', 'the backup to restore (default: the newest)')
     .option('--from-cluster <id>', 'whose backup to restore, if several clusters use the target')
-    .option('--stopped', 'leave all restored servers stopped');
+    .option('--stopped', 'leave all restored servers stopped')
+    .option('--drill', "mark the new cluster as a test, whose backups never pass for the cloud's");
 
 /** What the agent program's `init` needs in its environment. Undefined without `--from`. */
 export const restoreEnv = (options: RestoreOptions): NodeJS.ProcessEnv | undefined => {
@@ -40,6 +42,6 @@ export const restoreEnv = (options: RestoreOptions): NodeJS.ProcessEnv | undefin
     );
   }
   const access = { ...readTargetAddress(from, options), key: readRecoveryKey(options.keyFile) };
-  const request: RestoreRequest = { access, backup, cluster, keepsStopped };
+  const request: RestoreRequest = { access, backup, cluster, keepsStopped, isDrill: options.drill };
   return { [restoreVariable]: JSON.stringify(request) };
 };

@@ -1,7 +1,12 @@
 /** shoal backup target add|list|show|set|remove. */
 import { type Command, InvalidArgumentError } from 'commander';
 import { ShoalError } from '../../proto/error.ts';
-import type { Retention, ShownTarget, TargetChanges } from '../../proto/rest/cluster/backup-target.ts';
+import {
+  type Retention,
+  type ShownTarget,
+  type TargetChanges,
+  timeOfDayPattern,
+} from '../../proto/rest/cluster/backup-target.ts';
 import { dayMs, hourMs, KiB, minuteMs, parseSize, secondMs } from '../../proto/units.ts';
 import {
   createRecoveryKey,
@@ -22,6 +27,8 @@ type OrNone = number | 'none';
 interface SettingOptions extends TargetOptions {
   readonly every?: OrNone;
   readonly verifyEvery?: OrNone;
+  readonly at?: string;
+  readonly zone?: string;
   readonly bandwidth?: OrNone;
   readonly keepLast?: number;
   readonly keepDaily?: number;
@@ -39,6 +46,12 @@ const parseEvery = (text: string): OrNone => {
   throw new InvalidArgumentError('Expected a duration from 1m to 366d, or "never".');
 };
 
+const parseAt = (text: string): string => {
+  const time = text.length === 4 ? `0${text}` : text;
+  if (time === 'any' || timeOfDayPattern.test(time)) return time;
+  throw new InvalidArgumentError('Expected a time from 00:00 to 23:59, or "any".');
+};
+
 const parseBandwidth = (text: string): OrNone => {
   const rate = text === 'unlimited' ? 0 : parseSize(text.replace(/\/s$/, ''));
   if (rate === 0) return 'none';
@@ -54,6 +67,8 @@ const settingOptions = (command: Command): Command =>
       'read all data back within this time, or "never" (at first: 30d)',
       parseEvery,
     )
+    .option('--at <time>', 'time of day of the backups, such as 02:30, or "any" (at first: any)', parseAt)
+    .option('--zone <name>', 'time zone of --at, such as Europe/Berlin (at first: UTC)')
     .option('--keep-last <count>', 'keep the newest backups (at first: 3)', wholeNumber)
     .option('--keep-daily <count>', 'also keep the newest of so many days (at first: 7)', wholeNumber)
     .option('--keep-weekly <count>', 'also keep the newest of so many weeks (at first: 4)', wholeNumber)
@@ -83,6 +98,8 @@ const changesOf = (options: SettingOptions): TargetChanges => {
   return {
     ...(every !== undefined && { everyMs: every === 'none' ? null : every }),
     ...(verifyEvery !== undefined && { verifyEveryMs: verifyEvery === 'none' ? null : verifyEvery }),
+    ...(options.at !== undefined && { timeOfDay: options.at === 'any' ? null : options.at }),
+    ...(options.zone !== undefined && { timeZone: options.zone }),
     ...(bandwidth !== undefined && { bytesPerSecond: bandwidth === 'none' ? null : bandwidth }),
     ...(retention.length > 0 && { retention: Object.fromEntries(retention) }),
     ...(bucket !== undefined && { buckets: bucket || [] }),
@@ -90,12 +107,20 @@ const changesOf = (options: SettingOptions): TargetChanges => {
   };
 };
 
-const scheduleText = ({ everyMs, isPaused, exposedTo }: ShownTarget): string => {
+const scheduleText = ({
+  everyMs,
+  timeOfDay,
+  timeZone,
+  isReadOnly,
+  isPaused,
+  exposedTo,
+}: ShownTarget): string => {
+  if (isReadOnly) return 'none: read-only';
   if (exposedTo) return `stopped: its key is known to ${exposedTo.join(', ')}`;
   if (everyMs === null) return 'on request';
   const units = Object.entries({ d: dayMs, h: hourMs, m: minuteMs });
   const [unit, unitMs] = units.find(([, ms]) => everyMs % ms === 0) ?? ['s', secondMs];
-  return `every ${everyMs / unitMs}${unit}${isPaused ? ', paused' : ''}`;
+  return `every ${everyMs / unitMs}${unit}${timeOfDay ? ` at ${timeOfDay} ${timeZone}` : ''}${isPaused ? ', paused' : ''}`;
 };
 
 const retentionText = ({ last, daily, weekly, monthly }: Retention): string =>

@@ -12,7 +12,7 @@ const pollMs = 300;
 /** The command waits through about a minute without a quorum. */
 const failedPollsMax = 200;
 
-const targetNames = async (operator: Operator, only: string | undefined): Promise<string[]> =>
+export const targetNames = async (operator: Operator, only: string | undefined): Promise<string[]> =>
   only === undefined ? (await operator.call('GET /backup/targets')).targets.map(({ name }) => name) : [only];
 
 /** Shows what the other targets have when one fails, and then fails. */
@@ -47,7 +47,11 @@ const list = async (options: { target?: string }, command: Command): Promise<voi
         right: true,
       },
       { title: 'SENT', value: (row) => (row.sentBytes === null ? null : bytes(row.sentBytes)), right: true },
-      { title: 'STATE', value: (row) => `${row.state}${row.warnings.length > 0 ? ', incomplete' : ''}` },
+      {
+        title: 'STATE',
+        value: (row) =>
+          `${row.state}${row.warnings.length > 0 ? ', incomplete' : ''}${row.isPinned ? ', pinned' : ''}${row.isDrill ? ', drill' : ''}`,
+      },
     ]);
   if (failures.length > 0) throw failures[0];
 };

@@ -1,5 +1,6 @@
 /** shoal backup: copies of the cloud at a target outside it. */
 import type { Command } from 'commander';
+import { backupPruneCommands } from './backup-prune.ts';
 import { backupRestoreCommands } from './backup-restore.ts';
 import { backupRunCommands } from './backup-run.ts';
 import { backupTargetCommands } from './backup-target.ts';
@@ -12,5 +13,6 @@ export const backupCommands = (program: Command): void => {
   backupTargetCommands(backup);
   backupRunCommands(backup);
   backupVerifyCommands(backup);
+  backupPruneCommands(backup);
   backupRestoreCommands(backup);
 };

@@ -351,7 +351,7 @@ const cluster = [
   ),
   allow(
     admin,
-    `listBackupRuns startBackupRuns cancelBackupRuns
+    `listBackupRuns startBackupRuns cancelBackupRuns pruneBackups pinBackup
      addBackupTarget listBackupTargets showBackupTarget changeBackupTarget removeBackupTarget listBackups verifyBackup
      showBackupVerification`,
   ),

@@ -130,8 +130,9 @@ test('members of a restored cloud use the backups up to the one that it was rest
   await addServer(rig);
   const from = await openCluster({ url: rig.folder }, { clusterId: 'c2' });
   const restored = await rig.backUp({ from, facts: { startedAtMs: 1000 } });
-  const later = await rig.backUp({ from, facts: { startedAtMs: 2000 } });
-  rig.world.origin = { clusterId: 'c2', backupAtMs: 1000 };
+  // Its clock is behind.
+  const later = await rig.backUp({ from, facts: { startedAtMs: 500 } });
+  rig.world.origin = { clusterId: 'c2', backupAtMs: 1000, lineage: restored.lineage };
   const body = { kind: 'server', name: 'web', as: 'copy' };
   t.is((await rig.call('POST', '/restores', { ...body, backup: later.id })).status, 404);
   t.like(await rig.restore(body), { status: 'succeeded', backup: restored.id });

@@ -1,6 +1,7 @@
 /** The repairs of a restore, on records that were read at different times. */
 
 import test from 'ava';
+import { restoredRole } from '../../agent/backup/archive/lineage.ts';
 import { chooseBackup } from '../../agent/backup/restore/choose-backup.ts';
 import { planRestore } from '../../agent/backup/restore/plan-restore.ts';
 import { restoreSettings, restoreTargets } from '../../agent/backup/restore/restore-settings.ts';
@@ -410,7 +411,23 @@ test('restore: the newest backup is chosen only where that is not a guess', (t) 
     ...more,
   });
   const choose = (backups, choice = {}, unreadable = []) => chooseBackup({ backups, unreadable }, choice).id;
-  t.is(choose([backup('restored', 3), backup('a', 2), backup('a', 1)]), 'restored3');
+  const of = (sequence, role = 'production', ...ancestors) => ({ lineage: { sequence, role, ancestors } });
+  const from = (clusterId, sequence, atMs) => ({ clusterId, sequence, atMs, backupId: clusterId + atMs });
+  const asks = (backups, message = /--from-cluster/) => t.throws(() => choose(backups), { message });
+  // The clocks run backwards here.
+  const real = [backup('a', 9), backup('a', 8, of(1)), backup('a', 7, of(2))];
+  const successor = backup('b', 3, of(1, 'production', from('a', 2, 7)));
+  t.is(choose(real), 'a7');
+  t.is(choose([...real, successor]), 'b3');
+  t.is(
+    choose([...real, successor, backup('c', 1, of(1, 'production', from('b', 1, 3), from('a', 2, 7)))]),
+    'c1',
+  );
+  t.is(choose([backup('a', 9), backup('b', 1, of(1, 'production', from('a', 0, 9)))]), 'b1');
+  asks([...real, backup('b', 99, of(1, 'production', from('a', 1, 8)))]);
+  asks([...real, successor, backup('twin', 99, of(5, 'production', from('a', 2, 7)))]);
+  asks([...real, backup('b', 99, of(1, 'drill', from('a', 2, 7)))], /a drill restored from a7/);
+  asks([backup('restored', 3), backup('a', 2), backup('a', 1)]);
   const both = [backup('a', 3), backup('drill', 2), backup('a', 1)];
   t.throws(() => choose(both), { message: /Several clusters/ });
   t.throws(() => choose([backup('a', 2), backup('b', 1, { keys: { dataKeys: ['other'] } })]), {
@@ -422,4 +439,13 @@ test('restore: the newest backup is chosen only where that is not a guess', (t) 
   t.throws(() => choose([backup('a', 1)], {}, bad), { message: /a4, which may be the newest: altered/ });
   t.is(choose([backup('a', 1)], { backup: 'a1' }, bad), 'a1');
   t.throws(() => choose([backup('a', 1, { format: newestFormat + 1 })]), { code: 'NOT_ACCEPTABLE' });
+});
+
+test('restore: a dev cluster is a drill, unless it takes over from another dev cluster', (t) => {
+  const roleOf = (role, asked, isDev) => restoredRole({ lineage: role && { role } }, asked, isDev);
+  for (const role of [undefined, 'production', 'drill']) t.is(roleOf(role, {}, true), 'drill');
+  t.is(roleOf('dev', {}, true), 'dev');
+  t.is(roleOf('dev', { keepsStopped: true }, true), 'drill');
+  t.is(roleOf('production', { keepsStopped: true }, false), 'production');
+  t.is(roleOf('production', { isDrill: true }, false), 'drill');
 });

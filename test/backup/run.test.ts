@@ -395,3 +395,60 @@ test.serial(
     await hasFindings(rig.hosts[0], 'BACKUP_FAILED', 'BACKUP_KEY_EXPOSED');
   },
 );
+
+test.serial('a time of day follows daylight saving, and no run moves it', (t) => {
+  const utc = (time) => Date.parse(`2027-${time}Z`);
+  const next = (after, more = {}) => {
+    const target = {
+      everyMs: dayMs,
+      timeOfDay: '02:30',
+      timeZone: 'Europe/Berlin',
+      createdAtMs: utc('01-01T12:00'),
+      ...more,
+    };
+    const state = after && { ended: [{ startedAtMs: utc(after) }] };
+    return new Date(nextRunAtMs(target, state, utc('12-31T00:00'))).toISOString().slice(5, 16);
+  };
+  for (const after of [undefined, '01-01T15:07', '01-02T01:29']) t.is(next(after), '01-02T01:30');
+  // 02:30 is skipped on March 28, and comes twice on October 31.
+  for (const after of ['03-27T01:30', '03-28T01:10']) t.is(next(after), '03-28T01:30');
+  t.is(next('03-28T01:30'), '03-29T00:30');
+  t.is(next('10-30T00:30'), '10-31T00:30');
+  for (const after of ['10-31T00:30', '10-31T01:10']) t.is(next(after), '11-01T01:30');
+  t.is(next('10-31T00:30', { everyMs: hourMs }), '10-31T01:30');
+  t.is(next('01-05T08:00', { everyMs: 6 * hourMs }), '01-05T13:30');
+  t.is(next('01-05T08:00', { everyMs: 7 * dayMs }), '01-09T01:30');
+  t.is(next('01-05T08:00', { timeZone: 'America/St_Johns' }), '01-06T06:00');
+  t.is(next('01-05T08:00', { timeZone: undefined }), '01-06T02:30');
+});
+
+test.serial('a prune on command leaves events, counts as no backup, and never overlaps one', async (t) => {
+  const rig = await openRig(t, { target: { everyMs: dayMs } });
+  const [first, second] = [await rig.run(), await rig.run()];
+  const { runs, nextAtMs } = await rig.status();
+  await rig.targets.change(rig.target, (target) => ({
+    ...target,
+    retention: { ...target.retention, last: 1 },
+  }));
+  await rig.call('pruneBackups');
+  await until('it has ended', async () => (await rig.status()).prune.endedAtMs);
+  t.like(await rig.status(), { runs, nextAtMs, prune: { removedBackups: 1, notes: [] } });
+  t.deepEqual(await backupIds(rig), [second.id]);
+  t.like(
+    rig.world.journal.filter(({ action }) => action !== 'backup.run'),
+    [
+      { action: 'backup.expire', detail: { backup: first.id } },
+      { action: 'backup.prune', outcome: 'done' },
+    ],
+  );
+
+  const pruning = gateAt(rig, 'prune');
+  await rig.call('pruneBackups');
+  await pruning.reached;
+  t.is(await rig.start(), (await rig.status()).queuedId);
+  const committing = gateAt(rig, 'commit');
+  pruning.open();
+  await committing.reached;
+  await t.throwsAsync(rig.call('pruneBackups'), { code: 'CONFLICT' });
+  committing.open();
+});

@@ -8,6 +8,7 @@ import { risingFormats } from '../fake/formats.ts';
 import { fakeRuntime, startApi } from '../fake/http.ts';
 import { fakeTables } from '../fake/tables.ts';
 import { until } from '../until.ts';
+import { refuse, startBucket } from './archive/bucket.ts';
 import { filesIn, key, large, pieceOf, signal, temporaryFolder } from './archive/rig.ts';
 
 const startHosts = async (t, level = 7) => {
@@ -152,4 +153,40 @@ test('a rotation stops the targets that a removed host knows, until each is resu
   t.deepEqual(await afterRotation(), [['x', 'y'], ['y']]);
   await call('PATCH', '/first', { isPaused: false });
   t.deepEqual(await afterRotation(), [false, ['y']]);
+});
+
+test('a time of day is taken only where it has an effect', async (t) => {
+  const { call, add } = await startHosts(t, 10);
+  const time = { timeOfDay: '02:30', timeZone: 'Europe/Berlin' };
+  t.like(await add('nas', time), { target: time });
+  for (const body of [
+    { timeOfDay: '24:00' },
+    { timeZone: 'Mars' },
+    { everyMs: 7 * 3_600_000 },
+    { ...time, everyMs: null },
+    { ...time, timeOfDay: null },
+  ])
+    t.is((await call('PATCH', '/nas', body)).status, 400);
+  t.like(await call('PATCH', '/nas', { timeOfDay: '03:00' }), { target: { timeZone: time.timeZone } });
+  t.like(await call('PATCH', '/nas', { everyMs: null }), { status: 200, target: { timeOfDay: undefined } });
+  t.is((await (await startHosts(t, 9)).add('nas', time)).status, 409);
+});
+
+test('an archive that is read-only or full can be added, and a read-only one stays paused until it takes writes', async (t) => {
+  const { call, add } = await startHosts(t, 10);
+  const { address, proxy } = await startBucket(t);
+  const refuseWrites = (code) => {
+    proxy.rule = ({ method }) => (code && method === 'PUT' ? refuse(403, code) : undefined);
+  };
+  await add('s3', address);
+  refuseWrites('AccessDenied');
+  t.is((await call('PATCH', '/s3', { credentials: address.credentials })).status, 403);
+  t.is((await add('empty', { ...address, url: 's3://vault/empty' })).status, 403);
+  await call('DELETE', '/s3');
+  t.like(await add('s3', address), { status: 201, target: { isReadOnly: true, isPaused: true } });
+  t.is((await call('PATCH', '/s3', { isPaused: false })).status, 403);
+  refuseWrites('QuotaExceeded');
+  const resumed = await call('PATCH', '/s3', { isPaused: false });
+  t.like(resumed.target, { isReadOnly: undefined, isPaused: false });
+  t.regex(resumed.warnings[0], /backup prune.*is full/);
 });

@@ -6,9 +6,11 @@
  */
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import { dayMs } from '../../../proto/units.ts';
+import { earliestMs, hasPassed, latestMs } from '../../runtime/deletion.ts';
 import type { Clock } from '../../runtime/ports.ts';
+import type { Listed } from '../target/port.ts';
 import { holdMs } from './limits.ts';
-import { clustersAt, getManifest, manifestCodec } from './manifests.ts';
+import { clustersAt, getListedManifest, getManifest, manifestCodec } from './manifests.ts';
 import { folderOf, holdName, lastSegment, manifestName } from './names.ts';
 import type { Holder, Manifest } from './port.ts';
 import type { SealedStore } from './sealed-store.ts';
@@ -23,7 +25,11 @@ export const noBackup = (store: SealedStore, id: string): ShoalError =>
     { details: { backupId: id } },
   );
 
-export const openHolds = (clock: Pick<Clock, 'wallMs'>, store: SealedStore) => {
+export const openHolds = (clock: Pick<Clock, 'wallMs' | 'agreement'>, store: SealedStore) => {
+  /** The holder's clock may have been behind, so the target's own time of the object counts too. */
+  const hasExpired = ({ name, modifiedAtMs }: Listed): boolean =>
+    hasPassed(clock, Math.max(untilMsOf(name), modifiedAtMs ? modifiedAtMs + holdMs - dayMs : 0));
+
   async function* holdsOf({ clusterId, id }: Holder, signal: AbortSignal) {
     for await (const object of store.list(folderOf(clusterId, 'holds'), signal))
       if (lastSegment(object.name).startsWith(`${id}.`)) yield object;
@@ -31,7 +37,7 @@ export const openHolds = (clock: Pick<Clock, 'wallMs'>, store: SealedStore) => {
 
   return {
     async hold(manifest: Manifest, holder: Holder, signal: AbortSignal): Promise<boolean> {
-      const nowMs = clock.wallMs();
+      const nowMs = latestMs(clock);
       const untilMs = nowMs - (nowMs % dayMs) + holdMs;
       const earlier = (await Array.fromAsync(holdsOf(holder, signal))).map(({ name }) => untilMsOf(name));
       if (earlier.includes(untilMs)) return true;
@@ -48,7 +54,7 @@ export const openHolds = (clock: Pick<Clock, 'wallMs'>, store: SealedStore) => {
 
     async heldBy(holder: Holder, signal: AbortSignal): Promise<Manifest | undefined> {
       for await (const { name } of holdsOf(holder, signal)) {
-        const manifest = untilMsOf(name) > clock.wallMs() && (await getManifest(store, name, signal));
+        const manifest = untilMsOf(name) > earliestMs(clock) && (await getManifest(store, name, signal));
         if (manifest) return manifest;
       }
       return undefined;
@@ -62,27 +68,26 @@ export const openHolds = (clock: Pick<Clock, 'wallMs'>, store: SealedStore) => {
       }
     },
 
-    /** The backups of one cluster that any cluster holds. Throws DAMAGED for a hold that cannot be read. */
+    /** The backups of one cluster that any cluster holds. Throws DAMAGED if they cannot all be listed and read. */
     async held(clusterId: string, signal: AbortSignal): Promise<Manifest[]> {
       const manifests: Manifest[] = [];
+      const holderIds = await clustersAt(store, signal);
+      if (!holderIds.includes(clusterId))
+        throw new ShoalError('DAMAGED', `The target ${store.label} does not list this cluster's folder`);
       // A renewal may be written behind the listing, but the hold before it lasts at least another day.
-      for (const holderId of await clustersAt(store, signal))
-        for await (const { name } of store.list(folderOf(holderId, 'holds'), signal)) {
-          const manifest = untilMsOf(name) > clock.wallMs() && (await getManifest(store, name, signal));
-          if (manifest && manifest.clusterId === clusterId) manifests.push(manifest);
+      for (const holderId of holderIds)
+        for await (const object of store.list(folderOf(holderId, 'holds'), signal)) {
+          if (untilMsOf(object.name) === 0 || hasExpired(object)) continue;
+          const manifest = await getListedManifest(store, object.name, signal);
+          if (manifest.clusterId === clusterId) manifests.push(manifest);
         }
       return manifests;
     },
 
     async deleteExpired(clusterId: string, signal: AbortSignal): Promise<void> {
       for await (const object of store.list(folderOf(clusterId, 'holds'), signal)) {
-        const untilMs = untilMsOf(object.name);
-        if (
-          untilMs > 0 &&
-          untilMs < clock.wallMs() &&
-          (await store.delete(object, signal)).state === 'refused'
-        )
-          return;
+        if (untilMsOf(object.name) === 0 || !hasExpired(object)) continue;
+        if ((await store.delete(object, signal)).state === 'refused') return;
       }
     },
   };

@@ -30,6 +30,8 @@ export const rootBlobsMax = 8;
 
 /** A hold is written once a day, and lasts until the end of the second day after. */
 export const holdMs = 3 * dayMs;
+/** They share one record, and prune asks for each that a target does not list. */
+export const pinsMax = 200;
 /** Prune gives up after so many refused deletes without one that succeeded. */
 export const refusalsMax = 100;
 /** Objects that prune forgets, and then deletes, at a time. */

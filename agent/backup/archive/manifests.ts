@@ -6,7 +6,7 @@ import type { Listed } from '../target/port.ts';
 import { smallRequestsMax } from './limits.ts';
 import { clustersFolder, folderOf, isPlainId, lastSegment } from './names.ts';
 import type { Manifest } from './port.ts';
-import type { SealedStore } from './sealed-store.ts';
+import { damaged, type SealedStore } from './sealed-store.ts';
 
 export const manifestCodec = codec<Manifest>('the manifest of a backup');
 
@@ -26,6 +26,17 @@ export const getManifest = async (
   return bytes && manifestCodec.decode(bytes);
 };
 
+/** For a name that the target has listed. Throws DAMAGED if it then denies having it. */
+export const getListedManifest = async (
+  store: SealedStore,
+  name: string,
+  signal: AbortSignal,
+): Promise<Manifest> => {
+  const manifest = await getManifest(store, name, signal);
+  if (!manifest) throw damaged(store, name, 'is listed, but cannot be fetched');
+  return manifest;
+};
+
 export const clustersAt = async (store: SealedStore, signal: AbortSignal): Promise<string[]> =>
   (await store.folders(clustersFolder, signal)).filter(isPlainId);
 
@@ -38,10 +49,10 @@ export const findBackups = async (
     const id = lastSegment(object.name);
     // A file that is still being written has another name.
     if (!isPlainId(id)) return [];
-    const manifest = await getManifest(store, object.name, signal).catch((thrown) =>
+    const manifest = await getListedManifest(store, object.name, signal).catch((thrown) =>
       hasCode(thrown, 'DAMAGED', 'NOT_ACCEPTABLE') ? thrown : Promise.reject(thrown),
     );
-    return manifest ? [{ id, object, manifest }] : [];
+    return [{ id, object, manifest }];
   };
   return (await mapLimit(store.list(folderOf(clusterId, 'backups'), signal), smallRequestsMax, read)).flat();
 };

@@ -9,6 +9,7 @@ import { walkTree } from './blob-tree.ts';
 import { noBackup, openHolds } from './holds.ts';
 import { takeInventory } from './inventory.ts';
 import { sharedCacheBytes } from './limits.ts';
+import { newestFirst } from './lineage.ts';
 import { clustersAt, findBackups, getManifest, readable } from './manifests.ts';
 import { checkMarker } from './marker.ts';
 import { dataName, manifestName } from './names.ts';
@@ -100,7 +101,7 @@ export const archiveIn = ({ clock }: Pick<Runtime, 'clock'>, store: SealedStore)
         for (const { id, manifest } of found)
           if (manifest instanceof ShoalError) unreadable.push({ clusterId, id, error: manifest.message });
       }
-      return { backups: backups.sort((a, b) => b.startedAtMs - a.startedAtMs), unreadable };
+      return { backups: newestFirst(backups), unreadable };
     },
   };
 };

@@ -17,6 +17,7 @@ import type { TargetAddress } from '../../../proto/backup-target.ts';
 import type { ShoalError } from '../../../proto/error.ts';
 import type { Piece } from '../../chunk/port.ts';
 import type { PortableKeys } from '../../peer/keys/portable-keys.ts';
+import type { Lineage } from './lineage.ts';
 
 export interface TargetAccess extends TargetAddress {
   /** The recovery key, as 64 hex digits. */
@@ -66,6 +67,9 @@ export interface BackupFacts {
   readonly startedAtMs: number;
   readonly endedAtMs: number;
   readonly keys: PortableKeys;
+  /** Absent before format 10. */
+  readonly lineage?: Lineage | undefined;
+  readonly isScheduled?: boolean;
   /** What was left out. A backup with warnings is incomplete. */
   readonly warnings: readonly string[];
   /** For lists: all data that the backup needs, and what its run sent. */
@@ -80,7 +84,7 @@ export interface Manifest extends BackupFacts {
 }
 
 export interface BackupListing {
-  /** Newest first. */
+  /** In the order of `newestFirst`. */
   readonly backups: readonly Manifest[];
   /** Manifests that are damaged or of a newer format. One may be the newest backup, so tell the user. */
   readonly unreadable: readonly { readonly clusterId: string; readonly id: string; readonly error: string }[];
@@ -165,12 +169,15 @@ export interface PruneOptions {
    * read from a quorum. No run may be open meanwhile, because its objects are in no manifest yet.
    */
   mayDelete(): Promise<void>;
+  /** Missing or damaged backups that the operator has given up. */
+  readonly forgetIds?: readonly string[] | undefined;
+  onRemoved?(backupId: string): void;
 }
 
 export interface Pruned {
   readonly removedBackups: number;
   readonly removedObjects: number;
   readonly freedBytes: number;
-  /** Why space was not given back: Object Lock, credentials that cannot delete, or a backup that cannot be read. */
+  /** Why space was not given back: a refusal, delete markers, an incomplete answer, or no agreed time. */
   readonly warnings: readonly string[];
 }

@@ -1,10 +1,11 @@
-/** Which backups stay. It counts backups, not time, so none expires while no new ones are made. */
+/** Which backups stay. Their order is that of their lineage, and their times only say which day each belongs to. */
 import type { Retention } from '../../../proto/rest/cluster/backup-target.ts';
-import { dayMs } from '../../../proto/units.ts';
+import { dayMs, hourMs } from '../../../proto/units.ts';
+import { byNewest, type Position } from './lineage.ts';
 
-export interface Dated {
+export interface Dated extends Position {
   readonly id: string;
-  readonly atMs: number;
+  readonly isScheduled: boolean;
   readonly isDamaged: boolean;
   /** Its run left nothing out. */
   readonly isComplete: boolean;
@@ -21,14 +22,48 @@ const periodOf: Readonly<Record<keyof Retention, (backup: Dated) => unknown>> = 
 const chosen = (newestFirst: readonly Dated[], retention: Retention): Dated[] =>
   (Object.keys(periodOf) as (keyof Retention)[]).flatMap((rule) =>
     [...Map.groupBy(newestFirst, periodOf[rule]).values()]
-      .slice(0, rule === 'last' ? Math.max(1, retention.last) : retention[rule])
+      .slice(0, retention[rule])
       .flatMap((period) => period.slice(0, 1)),
   );
 
-/** A damaged backup stays as long as a good one would, but never in place of one. The newest that is good and complete always stays. */
-export const keptIds = (backups: readonly Dated[], retention: Retention): Set<string> => {
-  const all = backups.toSorted((a, b) => b.atMs - a.atMs);
+/** Without those that a wrong clock has put into the future, or before an earlier backup. */
+const wellDated = (newestFirst: readonly Dated[], nowMs: number): Dated[] => {
+  const found: Dated[] = [];
+  for (const backup of newestFirst.toReversed())
+    if (backup.atMs <= nowMs + hourMs && backup.atMs >= (found.at(-1)?.atMs ?? 0)) found.push(backup);
+  return found.reverse();
+};
+
+/** What manual runs would push out: the day's other manual backups, and what the schedule alone would keep. */
+const sparedByManualRuns = (newestFirst: readonly Dated[], retention: Retention, nowMs: number): Dated[] => {
+  const isRecent = ({ atMs }: Dated): boolean => Math.abs(nowMs - atMs) < dayMs;
+  const keptDays = new Set(chosen(newestFirst, { ...retention, last: 0 }).map(periodOf.daily));
+  const scheduled = newestFirst.filter(({ isScheduled }) => isScheduled);
+  return [
+    ...newestFirst.filter((backup) => !backup.isScheduled && retention.daily > 0 && isRecent(backup)),
+    ...chosen(scheduled, retention).filter(
+      (backup) => isRecent(backup) || keptDays.has(periodOf.daily(backup)),
+    ),
+  ];
+};
+
+/**
+ * A backup that is damaged or wrongly dated stays as long as a good one would, but never in place of one. The newest always
+ * stays, and so does the newest that is good and complete.
+ */
+export const keptIds = (
+  backups: readonly Dated[],
+  retention: Retention,
+  nowMs = Number.POSITIVE_INFINITY,
+): Set<string> => {
+  const all = backups.toSorted(byNewest);
   const good = all.filter(({ isDamaged }) => !isDamaged);
-  const lastWhole = good.filter(({ isComplete }) => isComplete).slice(0, 1);
-  return new Set([...lastWhole, ...chosen(good, retention), ...chosen(all, retention)].map(({ id }) => id));
+  const kept = [all, good].flatMap((some) => [
+    ...some.slice(0, 1),
+    ...some.filter(({ isComplete }) => isComplete).slice(0, 1),
+    ...chosen(some, retention),
+    ...chosen(wellDated(some, nowMs), { ...retention, last: 0 }),
+    ...sparedByManualRuns(some, retention, nowMs),
+  ]);
+  return new Set(kept.map(({ id }) => id));
 };

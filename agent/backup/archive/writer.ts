@@ -26,6 +26,8 @@ export interface WriterParts {
   readonly uploads: Gate;
   /** Waits until the bandwidth limit allows so many bytes. */
   pace(bytes: number, signal: AbortSignal): Promise<void>;
+  /** For a backup whose run has drawn none. */
+  nextLineage(): Promise<Manifest['lineage']>;
   committed(manifest: Manifest): Promise<void>;
 }
 
@@ -160,6 +162,7 @@ export const openWriter = (parts: WriterParts, outer: AbortSignal): ArchiveWrite
         for await (const ref of refs) await list.add(ref);
         manifest = {
           ...facts,
+          lineage: facts.lineage ?? (await parts.nextLineage()),
           warnings: facts.warnings.slice(0, warningsMax),
           clusterId,
           parts: await list.end(),

@@ -1,9 +1,9 @@
 /** Which backups a caller may read, and which of them holds what is asked for. */
 import { ShoalError } from '../../../proto/error.ts';
 import type { BackupChoice, PickKind } from '../../../proto/rest/cluster/backup-pick.ts';
+import { ancestorsOf, byNewest, isInPast, type Origin, positionOf } from '../archive/lineage.ts';
 import type { Archive, Manifest } from '../archive/port.ts';
 import type { Archives, Targets } from '../port.ts';
-import type { RestoreSource } from '../restore/pending-chunks.ts';
 import type { Restore } from './records.ts';
 import { findProjects } from './saved-project.ts';
 import { failureOf, failureText, once, openSource, type Source, TargetError } from './source.ts';
@@ -13,21 +13,15 @@ export interface FindParts {
   readonly archives: Pick<Archives, 'open'>;
   readonly clusterId: string;
   /** The backup that this cluster was restored from, if any. */
-  origin(): Promise<Pick<RestoreSource, 'clusterId' | 'backupAtMs'> | undefined>;
+  origin(): Promise<Origin | undefined>;
 }
 
 /**
- * Whether a backup shows this cloud's own past: it is this cluster's, or that of the cluster that it was restored from,
+ * Whether a backup shows this cloud's own past: it is this cluster's, or that of a cluster that it descends from,
  * up to the restored backup. The later ones of that cluster have data that this one's members never had.
  */
-export const isOwnBackup = async (
-  parts: FindParts,
-  { clusterId, startedAtMs }: Manifest,
-): Promise<boolean> => {
-  if (clusterId === parts.clusterId) return true;
-  const origin = await parts.origin();
-  return clusterId === origin?.clusterId && startedAtMs <= origin.backupAtMs;
-};
+export const isOwnBackup = async (parts: FindParts, manifest: Manifest): Promise<boolean> =>
+  manifest.clusterId === parts.clusterId || isInPast(manifest, ancestorsOf(await parts.origin()));
 
 export interface Candidate {
   readonly targetId: string;
@@ -60,8 +54,8 @@ export const listCandidates = async (
     cluster === undefined
       ? isOwnBackup(parts, manifest)
       : [manifest.clusterId, manifest.clusterName].includes(cluster);
-  const origin = await parts.origin();
-  const folders = cluster === undefined ? [clusterId, ...(origin ? [origin.clusterId] : [])] : [undefined];
+  const ownIds = [clusterId, ...ancestorsOf(await parts.origin()).map((ancestor) => ancestor.clusterId)];
+  const folders = cluster === undefined ? ownIds : [undefined];
   const chosen = name === undefined ? await targets.list() : [await targets.choose(name)];
   await Promise.all(
     chosen.map(async (target) => {
@@ -85,7 +79,9 @@ export const listCandidates = async (
       'BAD_REQUEST',
       `Several clusters are named "${cluster}". Give an id: ${[...clusterIds].join(', ')}`,
     );
-  return { all: all.sort((a, b) => b.source.manifest.startedAtMs - a.source.manifest.startedAtMs), errors };
+  const byLineage = (a: Manifest, b: Manifest): number =>
+    ownIds.indexOf(a.clusterId) - ownIds.indexOf(b.clusterId) || byNewest(positionOf(a), positionOf(b));
+  return { all: all.sort((a, b) => byLineage(a.source.manifest, b.source.manifest)), errors };
 };
 
 /** All, or the one with this id. Throws NOT_FOUND, or the error of a target that may have it. */

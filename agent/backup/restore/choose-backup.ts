@@ -2,6 +2,7 @@
 import { ShoalError } from '../../../proto/error.ts';
 import { newestFormat } from '../../../proto/format.ts';
 import type { RestoreRequest } from '../../../proto/restore.ts';
+import { hasReplaced, isDrill, newestFirst } from '../archive/lineage.ts';
 import type { BackupListing, Manifest } from '../archive/port.ts';
 
 const listedMax = 10;
@@ -11,18 +12,13 @@ type BackupChoice = Pick<RestoreRequest, 'backup' | 'cluster'>;
 const describe = (backups: readonly Manifest[]): string =>
   backups
     .slice(0, listedMax)
-    .map(
-      ({ id, clusterId, clusterName, endedAtMs }) =>
-        `${id} of ${new Date(endedAtMs).toISOString()} (cluster ${clusterName}, ${clusterId})`,
-    )
+    .map((backup) => {
+      const { id, clusterId, clusterName, endedAtMs, lineage } = backup;
+      const parent = lineage?.ancestors[0];
+      const origin = parent ? `, ${isDrill(backup) ? 'a drill ' : ''}restored from ${parent.backupId}` : '';
+      return `${id} of ${new Date(endedAtMs).toISOString()} (cluster ${clusterName}, ${clusterId}${origin})`;
+    })
     .join('; ');
-
-/** A cluster that was restored from another has its data keys. It has replaced that one if all its backups are newer. */
-const hasReplaced = (own: readonly Manifest[], [other]: readonly Manifest[]): boolean =>
-  own.every(
-    ({ startedAtMs, keys }) =>
-      other && startedAtMs > other.endedAtMs && keys.dataKeys[0] === other.keys.dataKeys[0],
-  );
 
 const pick = ({ backups, unreadable }: BackupListing, { backup, cluster }: BackupChoice): Manifest => {
   const candidates = backups.filter(
@@ -38,14 +34,14 @@ const pick = ({ backups, unreadable }: BackupListing, { backup, cluster }: Backu
       `Cannot read backup ${bad.id}${backup ? '' : ', which may be the newest'}: ${bad.error}. Choose another with --backup. ${others}`,
     );
   const matches = candidates.filter(({ id }) => id === (backup ?? id));
-  const [newest, ...rest] = Map.groupBy(matches, ({ clusterId }) => clusterId).values();
-  if (!newest?.[0])
+  const each = newestFirst(matches).filter(({ clusterId }, at, all) => clusterId !== all[at - 1]?.clusterId);
+  const [newest, ...rest] = each;
+  if (!newest)
     throw new ShoalError(
       'NOT_FOUND',
       backups.length > 0 ? `Cannot find that backup. ${others}` : 'The target has no complete backup',
     );
-  if (rest.every((older) => hasReplaced(newest, older))) return newest[0];
-  const each = [newest, ...rest].flatMap(([first]) => first ?? []);
+  if (rest.every((older) => hasReplaced(newest, older))) return newest;
   throw new ShoalError(
     'BAD_REQUEST',
     `Several clusters back up to this target. Choose one with --from-cluster or --backup. Their newest backups are ${describe(each)}`,

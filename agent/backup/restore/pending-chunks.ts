@@ -12,14 +12,11 @@
 import type { ChunkName } from '../../chunk/outside.ts';
 import type { Registers, Rows, Tables } from '../../table/port.ts';
 import { shardOf } from '../../table/transaction/keys.ts';
+import type { Origin } from '../archive/lineage.ts';
 import type { Place, StoredChunk, TargetAccess } from '../archive/port.ts';
 
 /** Holds secrets. */
-export interface RestoreSource {
-  readonly clusterId: string;
-  readonly backupId: string;
-  /** When that backup was started. */
-  readonly backupAtMs: number;
+export interface RestoreSource extends Origin {
   /** For when no target of that URL and key is left. Null once all data has arrived. */
   readonly access: TargetAccess | null;
   readonly totalBytes: number;

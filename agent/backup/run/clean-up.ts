@@ -1,9 +1,14 @@
 /** The last job of a run: releases what no later run needs, in the cluster and at the target. */
+
+import { asShoalError } from '../../../proto/error.ts';
+import { secondMs } from '../../../proto/units.ts';
 import { mapLimit } from '../../base/map-limit.ts';
+import { agreedMs } from '../../runtime/deletion.ts';
 import type { Target } from '../port.ts';
 import { captureOf } from './captures.ts';
-import { captureKeepMs } from './limits.ts';
+import { agreementMs, captureKeepMs } from './limits.ts';
 import type { Attempt, TaskParts } from './parts.ts';
+import type { Run } from './records.ts';
 import { atTarget } from './target-errors.ts';
 import { keyOf, type Unit } from './units.ts';
 
@@ -45,21 +50,55 @@ const releaseUnits = async (
   if (failure) throw failure;
 };
 
-/** Resolves with the reasons why space at the target was not given back. */
+const pruneTarget = async (
+  { runtime, archives, journal }: TaskParts,
+  { run, signal, requireHeld }: Attempt,
+  target: Target,
+): Promise<Partial<Run>> => {
+  const record = (action: string, detail: Record<string, string | number>): void =>
+    void journal.append({
+      requestId: null,
+      actor: null,
+      action,
+      target: target.name,
+      outcome: detail.error ? 'failed' : 'done',
+      detail,
+    });
+  for (
+    let waitedMs = 0;
+    agreedMs(runtime.clock) === undefined && waitedMs < agreementMs;
+    waitedMs += secondMs
+  )
+    await runtime.timers.sleep(secondMs, signal);
+  try {
+    const { warnings, ...pruned } = await archives.prune(target, {
+      signal,
+      mayDelete: requireHeld,
+      forgetIds: run.pruneOnly?.forgetIds,
+      onRemoved: (backup) => record('backup.expire', { backup }),
+    });
+    const [error] = warnings;
+    if (error || pruned.removedBackups + pruned.removedObjects > 0)
+      record('backup.prune', { ...pruned, ...(error && { error }) });
+    return { pruned, notes: warnings };
+  } catch (thrown) {
+    record('backup.prune', { error: asShoalError(thrown).message });
+    throw thrown;
+  }
+};
+
+/** Resolves with what it changes in the run's record. */
 export const cleanUp = async (
   parts: TaskParts,
   attempt: Attempt,
   target: Target | undefined,
-): Promise<readonly string[]> => {
-  const { run, state, signal } = attempt;
+): Promise<Partial<Run>> => {
+  const { run, state } = attempt;
   // What a failed run has sent is in no manifest, so pruning would delete it. Only a full target is worth that.
-  const shouldPrune = state.base?.id === run.id || run.error?.code === 'DISK_FULL';
+  const shouldPrune = run.pruneOnly || state.base?.id === run.id || run.error?.code === 'DISK_FULL';
   const releasing = releaseUnits(parts, attempt, captureKeepMs + (target?.everyMs ?? 0));
-  const pruning =
-    target && shouldPrune
-      ? atTarget(parts.archives.prune(target, { signal, mayDelete: attempt.requireHeld }))
-      : undefined;
+  const pruning = target && shouldPrune ? atTarget(pruneTarget(parts, attempt, target)) : undefined;
   await Promise.allSettled([releasing, pruning]);
   await releasing;
-  return (await pruning)?.warnings.slice(0, 3) ?? [];
+  return (await pruning) ?? {};
 };

@@ -71,6 +71,8 @@ export const commitBackup = async (
   const others = problemCount > problems.length ? [`and ${problemCount - problems.length} more`] : [];
   const facts = {
     ...(await parts.clusterFacts()),
+    lineage: run.lineage,
+    isScheduled: run.isScheduled,
     ...{ id: runId, startedAtMs: run.startedAtMs, endedAtMs: parts.runtime.clock.wallMs() },
     ...{ warnings: [...problems.map(({ text }) => text), ...others], totalBytes, sentBytes: run.sentBytes },
   };

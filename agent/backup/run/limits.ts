@@ -2,6 +2,10 @@
 import { dayMs, hourMs, minuteMs, secondMs } from '../../../proto/units.ts';
 
 export const formatLevel = 7;
+/** An older host would take a run that only prunes for a cancelled backup. */
+export const pruneCommandLevel = 10;
+/** A host that has just started agrees on the time with the others within this. */
+export const agreementMs = 10 * secondMs;
 
 /** Jobs of one run at a time. Each holds a few chunks in memory, and each end changes the run's record. */
 export const jobsPerHost = 2;

@@ -5,7 +5,6 @@ import { secondMs } from '../../../proto/units.ts';
 import type { ContentStore } from '../../chunk/port.ts';
 import { openJobRunner } from '../../flow/job-runner.ts';
 import type { Api } from '../../http/frame.ts';
-import type { Journal } from '../../journal/port.ts';
 import type { Formats } from '../../membership/formats.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Gossip, Rpc } from '../../peer/port.ts';
@@ -38,7 +37,6 @@ export interface RunParts extends Omit<TaskParts, 'store' | 'units'> {
   readonly formats: Formats;
   readonly rpc: Pick<Rpc, 'notify' | 'handle'>;
   readonly gossip: Gossip;
-  readonly journal: Pick<Journal, 'append'>;
   readonly http: Api;
   readonly judgeBy: ContentStore['judgeBy'];
 }

@@ -1,5 +1,6 @@
 /** What the jobs of a run work with. */
 import type { DiskCatalog } from '../../disk/port.ts';
+import type { Journal } from '../../journal/port.ts';
 import type { Captures } from '../../rewind/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import type { Store } from '../../table/transaction/port.ts';
@@ -14,6 +15,7 @@ import type { RunRef, Units } from './units.ts';
 export interface TaskParts {
   readonly runtime: Runtime;
   readonly store: Store;
+  readonly journal: Pick<Journal, 'append'>;
   readonly units: Units;
   readonly targets: Targets;
   readonly archives: Archives;

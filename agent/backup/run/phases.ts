@@ -4,6 +4,8 @@
  *   plan --> capture --> records --> send --> commit --> cleanup
  *     '---------'-----------'---------'---------'-----------^  failed or cancelled
  */
+
+import { ShoalError } from '../../../proto/error.ts';
 import type { RunPhase } from '../../../proto/rest/cluster/backup-run.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Transaction } from '../../table/transaction/port.ts';
@@ -125,12 +127,34 @@ const beginCleanup = async (tx: Transaction, state: TargetState, run: Run): Prom
   });
 };
 
+/** Starts a run that only prunes, or joins one. Returns its id. Throws CONFLICT during another run. */
+export const requestPrune = async (
+  tx: Transaction,
+  state: TargetState,
+  forgetIds: readonly string[],
+): Promise<string> => {
+  const { current, targetName } = state;
+  if (current?.pruneOnly && forgetIds.every((id) => current.pruneOnly?.forgetIds.includes(id)))
+    return current.id;
+  if (current)
+    throw new ShoalError(
+      'CONFLICT',
+      `Cannot prune "${targetName}" during run ${current.id}. Wait for it, or stop it with "shoal backup cancel"`,
+    );
+  const run = newRun(newRunId(tx), false, tx.nowMs);
+  await beginCleanup(tx, state, { ...run, status: 'cancelled', pruneOnly: { forgetIds } });
+  return run.id;
+};
+
 const end = async (tx: Transaction, state: TargetState, run: Run): Promise<void> => {
   if (state.isRemoved) return states.delete(tx, state.targetId);
-  const ended = [{ ...run, endedAtMs: tx.nowMs }, ...state.ended].slice(0, endedRunsMax);
-  tx.announce([endedPrefix + state.targetId]);
-  if (state.queuedId) await start(tx, { ...state, ended }, state.queuedId, false);
-  else states.save(tx, { ...state, ended, current: null });
+  const last = { ...run, endedAtMs: tx.nowMs };
+  const next = run.pruneOnly
+    ? { ...state, lastPrune: last }
+    : { ...state, ended: [last, ...state.ended].slice(0, endedRunsMax) };
+  if (!run.pruneOnly) tx.announce([endedPrefix + state.targetId]);
+  if (state.queuedId) await start(tx, next, state.queuedId, false);
+  else states.save(tx, { ...next, current: null });
 };
 
 /** Stores the run after one of its jobs has ended, with jobs for the next units or the next phase. */

@@ -4,6 +4,8 @@ import type { RunPhase, RunStatus } from '../../../proto/rest/cluster/backup-run
 import type { JobRecord } from '../../flow/job-runner.ts';
 import { indexedCollection } from '../../table/transaction/collection.ts';
 import type { Reader, StoreSchema, Transaction } from '../../table/transaction/port.ts';
+import type { Lineage } from '../archive/lineage.ts';
+import type { Pruned } from '../archive/port.ts';
 
 export interface Problem {
   /** Of the unit. */
@@ -40,6 +42,11 @@ export interface Run {
   readonly problemCount: number;
   /** Why old backups were not removed. */
   readonly notes: readonly string[];
+  /** Drawn by the plan, so that backups at several targets are in the order of their data. */
+  readonly lineage?: Lineage | undefined;
+  /** It makes no backup, and has only a cleanup. */
+  readonly pruneOnly?: { readonly forgetIds: readonly string[] };
+  readonly pruned?: Omit<Pruned, 'warnings'>;
 }
 
 export interface TargetState {
@@ -52,6 +59,8 @@ export interface TargetState {
   readonly queuedId: string | null;
   /** Newest first. */
   readonly ended: readonly Run[];
+  /** The last run that only pruned. */
+  readonly lastPrune?: Run;
   /** The last run that wrote a backup. Its units and captures are kept for the next one. */
   readonly base: Pick<Run, 'id' | 'startedAtMs'> | null;
   /** A later run that failed while it was sending. Its captures are kept, so that what it sent stays of use. */

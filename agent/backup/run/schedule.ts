@@ -4,8 +4,12 @@ import { hourMs, minuteMs } from '../../../proto/units.ts';
 import type { Target } from '../port.ts';
 import { pauseMs, runMsMax, stuckMs } from './limits.ts';
 import type { Job, Run, TargetState } from './records.ts';
+import { nextTimeOfDay } from './time-of-day.ts';
 
-type Scheduled = Pick<Target, 'name' | 'everyMs' | 'isPaused' | 'createdAtMs' | 'exposedTo'>;
+type Scheduled = Pick<
+  Target,
+  'name' | 'everyMs' | 'timeOfDay' | 'timeZone' | 'isPaused' | 'createdAtMs' | 'exposedTo'
+>;
 
 /** Null if no backup starts by itself. */
 export const nextRunAtMs = (
@@ -13,17 +17,18 @@ export const nextRunAtMs = (
   state: TargetState | undefined,
   nowMs: number,
 ): number | null => {
-  const { everyMs, isPaused, createdAtMs } = target;
+  const { everyMs, timeOfDay, isPaused, createdAtMs } = target;
   if (everyMs === null || isPaused) return null;
-  const last = state?.current ?? state?.ended[0];
+  const last = state?.current && !state.current.pruneOnly ? state.current : state?.ended[0];
   const sinceMs = last?.startedAtMs ?? createdAtMs;
   // A host whose clock was far ahead must not put off the backups until then.
   if (sinceMs > nowMs + hourMs) return nowMs;
-  if (!last) return sinceMs + Math.min(everyMs, pauseMs);
-  if (!state?.failures || last.endedAtMs === null || last.status === 'cancelled') return sinceMs + everyMs;
+  const dueMs = timeOfDay ? nextTimeOfDay(target, timeOfDay, everyMs, sinceMs) : sinceMs + everyMs;
+  if (!last) return timeOfDay ? dueMs : sinceMs + Math.min(everyMs, pauseMs);
+  if (!state?.failures || last.endedAtMs === null || last.status === 'cancelled') return dueMs;
   // Each incomplete run writes a backup, so only the first is repeated early.
-  if (last.status === 'incomplete' && state.failures.count > 1) return sinceMs + everyMs;
-  return Math.min(sinceMs + everyMs, last.endedAtMs + pauseMs * 2 ** Math.min(state.failures.count - 1, 4));
+  if (last.status === 'incomplete' && state.failures.count > 1) return dueMs;
+  return Math.min(dueMs, last.endedAtMs + pauseMs * 2 ** Math.min(state.failures.count - 1, 4));
 };
 
 /** Why the run has to be given up, if it has. */

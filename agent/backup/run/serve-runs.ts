@@ -1,12 +1,19 @@
 /** The operator API for backup runs. */
-import { backupRunRoutes, type ShownRun, type TargetRuns } from '../../../proto/rest/cluster/backup-run.ts';
+
+import { ShoalError } from '../../../proto/error.ts';
+import {
+  backupRunRoutes,
+  type ShownPrune,
+  type ShownRun,
+  type TargetRuns,
+} from '../../../proto/rest/cluster/backup-run.ts';
 import type { Api } from '../../http/frame.ts';
 import type { Formats } from '../../membership/formats.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import type { Store } from '../../table/transaction/port.ts';
 import type { Target, Targets } from '../port.ts';
-import { formatLevel } from './limits.ts';
-import { newState, requestRun, stopRun } from './phases.ts';
+import { formatLevel, pruneCommandLevel } from './limits.ts';
+import { newState, requestPrune, requestRun, stopRun } from './phases.ts';
 import { type Job, openJobsOf, type Run, states } from './records.ts';
 import { nextRunAtMs } from './schedule.ts';
 
@@ -27,6 +34,27 @@ const runView = (run: Run, open: readonly Job[] = []): ShownRun => ({
   notes: [...run.notes],
 });
 
+const pruneView = ({ id, endedAtMs, pruned, notes }: Run): ShownPrune => ({
+  id,
+  endedAtMs,
+  removedBackups: 0,
+  removedObjects: 0,
+  freedBytes: 0,
+  ...pruned,
+  notes: [...notes],
+});
+
+/** Throws CONFLICT if that leaves none. */
+const writable = (targets: readonly Target[]): Target[] => {
+  const found = targets.filter(({ isReadOnly }) => !isReadOnly);
+  if (found.length > 0) return found;
+  const name = targets[0]?.name;
+  throw new ShoalError(
+    'CONFLICT',
+    `The backup target "${name}" is read-only. Once it can be written, run "shoal backup target set ${name} --resume"`,
+  );
+};
+
 export const serveRuns = (parts: {
   readonly runtime: Runtime;
   readonly http: Api;
@@ -46,13 +74,18 @@ export const serveRuns = (parts: {
   const targetView = async (target: Target): Promise<TargetRuns> => {
     const reader = store.reader();
     const state = (await states.get(reader, target.id)) ?? newState(target);
-    const current = state.current ? [runView(state.current, await openJobsOf(reader, state.current))] : [];
+    const prune = state.current?.pruneOnly ? state.current : state.lastPrune;
+    const current =
+      state.current && !state.current.pruneOnly
+        ? [runView(state.current, await openJobsOf(reader, state.current))]
+        : [];
     return {
       target: target.name,
       isPaused: target.isPaused,
       lastSuccessAtMs: state.lastSuccess?.startedAtMs ?? null,
       nextAtMs: nextRunAtMs(target, state, runtime.clock.wallMs()),
       queuedId: state.queuedId,
+      ...(prune && { prune: pruneView(prune) }),
       runs: [...current, ...state.ended.map((run) => runView(run))],
     };
   };
@@ -64,13 +97,26 @@ export const serveRuns = (parts: {
 
   http.serve(backupRunRoutes.startBackupRuns, async ({ body, record }) => {
     const runs = [];
-    for (const target of await chosen(body.target)) {
+    for (const target of writable(await chosen(body.target))) {
       const id = await store.transact(target.id, async (tx) => {
         const state = (await states.get(tx, target.id)) ?? newState(target);
         return state.isRemoved ? undefined : requestRun(tx, state, false);
       });
       if (id === undefined) continue;
       record('backup.start', target.name, { backup: id });
+      runs.push({ target: target.name, id });
+    }
+    return { body: { runs } };
+  });
+
+  http.serve(backupRunRoutes.pruneBackups, async ({ body: { target: name, forgetIds = [] }, record }) => {
+    formats.require(pruneCommandLevel, 'prune by command');
+    const runs = [];
+    for (const target of writable(forgetIds.length > 0 ? [await targets.choose(name)] : await chosen(name))) {
+      const id = await store.transact(target.id, async (tx) =>
+        requestPrune(tx, (await states.get(tx, target.id)) ?? newState(target), forgetIds),
+      );
+      record('backup.prune', target.name, { forget: forgetIds.join(', ') }, 'accepted');
       runs.push({ target: target.name, id });
     }
     return { body: { runs } };

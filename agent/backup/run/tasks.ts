@@ -50,7 +50,8 @@ const plan: Task = async (parts, attempt, target) => {
     (resource) => parts.units.add(attempt, { resource }),
     signal,
   );
-  return { hasBase, unitCount: added.length };
+  const lineage = await atTarget(parts.archives.nextLineage(target, signal));
+  return { lineage, hasBase, unitCount: added.length };
 };
 
 const unitOf = async ({ units }: TaskParts, attempt: Attempt): Promise<Unit> => {
@@ -159,7 +160,7 @@ export const performTask = async (parts: TaskParts, attempt: Attempt): Promise<P
   const { targetId, state, job } = attempt;
   const found = await parts.targets.get(state.targetName);
   const target = found?.id === targetId ? found : undefined;
-  if (job.task.kind === 'cleanup') return { notes: await cleanUp(parts, attempt, target) };
+  if (job.task.kind === 'cleanup') return cleanUp(parts, attempt, target);
   if (!target) throw new ShoalError('BUSY', `The backup target "${state.targetName}" was removed`);
   requireUnexposed(target);
   return tasks[job.task.kind](parts, attempt, target);

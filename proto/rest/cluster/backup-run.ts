@@ -35,6 +35,17 @@ const ShownRun = Type.Object({
 });
 export type ShownRun = Static<typeof ShownRun>;
 
+const ShownPrune = Type.Object({
+  id: Type.String(),
+  endedAtMs: Time,
+  removedBackups: Type.Number(),
+  removedObjects: Type.Number(),
+  freedBytes: Type.Number(),
+  /** Why space was not given back. */
+  notes: Type.Array(Type.String()),
+});
+export type ShownPrune = Static<typeof ShownPrune>;
+
 const TargetRuns = Type.Object({
   target: Type.String(),
   isPaused: Type.Boolean(),
@@ -45,6 +56,8 @@ const TargetRuns = Type.Object({
   queuedId: Text,
   /** The last few, newest first. */
   runs: Type.Array(ShownRun),
+  /** The last one that was asked for. */
+  prune: Type.Optional(ShownPrune),
 });
 export type TargetRuns = Static<typeof TargetRuns>;
 
@@ -73,6 +86,24 @@ export const backupRunRoutes = {
     path: '/v1/backup-runs',
     policy: 'admin',
     body: Choice,
+    answer: RunIds,
+    status: 202,
+  }),
+  /** Applies the retention without making a backup. Joins a prune that is under way. */
+  pruneBackups: route({
+    api: 'cluster',
+    name: 'pruneBackups',
+    method: 'POST',
+    path: '/v1/backup-runs/prune',
+    policy: 'admin',
+    body: Type.Object(
+      {
+        ...Choice.properties,
+        /** Missing or damaged backups of one target, which are given up. */
+        forgetIds: Type.Optional(Type.Array(Type.String({ minLength: 1, maxLength: 64 }), { maxItems: 100 })),
+      },
+      { additionalProperties: false },
+    ),
     answer: RunIds,
     status: 202,
   }),

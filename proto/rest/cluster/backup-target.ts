@@ -15,6 +15,14 @@ const Retention = Type.Object(
 );
 export type Retention = Static<typeof Retention>;
 
+export const timeOfDayPattern = /^([01]\d|2[0-3]):[0-5]\d$/;
+const fixedTime = {
+  /** `HH:MM`. null: the interval counts from the start of the last run. */
+  timeOfDay: Type.Optional(Type.Union([Type.String({ pattern: timeOfDayPattern.source }), Type.Null()])),
+  /** Such as `Europe/Berlin`. Default: UTC. */
+  timeZone: Type.Optional(text(64)),
+};
+
 const shownSettings = {
   /** null: only on request. */
   everyMs: Type.Union([Type.Integer({ minimum: minuteMs, maximum: 366 * dayMs }), Type.Null()]),
@@ -34,6 +42,7 @@ const TargetChanges = Type.Partial(
   Type.Object({
     ...shownSettings,
     ...server,
+    ...fixedTime,
     retention: Type.Partial(Retention, strict),
     caCertificate: text(64 * KiB),
     credentials: Type.Object(
@@ -50,7 +59,10 @@ const ShownTarget = Type.Object({
   url: Type.String(),
   ...Type.Partial(Type.Object(server)).properties,
   ...shownSettings,
+  ...fixedTime,
   retention: Retention,
+  /** It serves only to verify and restore. */
+  isReadOnly: Type.Optional(Type.Boolean()),
   createdAtMs: Type.Number(),
   /** Removed hosts that know the recovery key. After a key rotation, no backup is made until the target is resumed. */
   exposedTo: Type.Optional(Type.Array(Type.String())),
@@ -79,6 +91,8 @@ const ShownBackup = Type.Object({
   clusterId: Type.String(),
   clusterName: Type.String(),
   isOwn: Type.Boolean(),
+  isDrill: Type.Boolean(),
+  isPinned: Type.Boolean(),
   release: Type.String(),
   startedAtMs: Type.Number(),
   endedAtMs: Type.Number(),
@@ -157,6 +171,15 @@ export const backupTargetRoutes = {
       ),
     }),
     status: 200,
+  }),
+  /** A pinned backup does not expire. */
+  pinBackup: route({
+    ...admin,
+    name: 'pinBackup',
+    method: 'PATCH',
+    path: `${targets}/:target/backups/:backup`,
+    body: Type.Object({ isPinned: Type.Boolean() }, strict),
+    status: 204,
   }),
   verifyBackup: route({
     ...admin,

@@ -5,9 +5,9 @@ import { openBandwidth } from '../../../agent/backup/archive/bandwidth.ts';
 import { openHolds } from '../../../agent/backup/archive/holds.ts';
 import { dataName } from '../../../agent/backup/archive/names.ts';
 import { keptIds } from '../../../agent/backup/archive/retention.ts';
-import { dayMs, MiB } from '../../../proto/units.ts';
+import { dayMs, hourMs, MiB } from '../../../proto/units.ts';
 import { fakeTables } from '../../fake/tables.ts';
-import { filesIn, isSame, large, openCluster, readBack, signal, temporaryFolder } from './rig.ts';
+import { alone, filesIn, isSame, large, openCluster, readBack, signal, temporaryFolder } from './rig.ts';
 
 const [old, steady, fresh] = [large(), large(), large()];
 
@@ -165,4 +165,91 @@ test("a hold on another cluster's backup does not count in this cluster's prune"
   await backUp([], { id: 'newest' });
   t.like(await prune(), { removedBackups: 1, warnings: [] });
   t.deepEqual(await ids(), ['newest']);
+});
+
+/** Backups in the order in which they were made, as `s` (scheduled) or `m` (manual) and the hour on their host's clock. */
+const keptOf = (made, rules, nowHour) => {
+  const ids = made.split(' ');
+  const all = ids.map((id, sequence) => ({
+    id,
+    sequence,
+    atMs: id.slice(1) * hourMs,
+    isScheduled: id[0] === 's',
+    isComplete: true,
+  }));
+  const kept = keptIds(all, { last: 1, daily: 0, weekly: 0, monthly: 0, ...rules }, nowHour * hourMs);
+  return ids.filter((id) => kept.has(id)).join(' ');
+};
+
+test("manual runs do not push out the day's earlier backups, and expire in their turn", (t) => {
+  t.is(keptOf('s1 s2 m9 m10 m11', { daily: 3 }, 11), 's2 m9 m10 m11');
+  t.is(keptOf('s2 m9 m10 m11 s26 s50', { daily: 3 }, 50), 's2 m11 s26 s50');
+  t.is(keptOf('s2 m9 m10 m11', {}, 11), 's2 m11');
+  t.is(keptOf('s2 m30 m60', { daily: 2 }, 60), 'm30 m60');
+});
+
+test('a backup with a wrong time takes the place of no other', (t) => {
+  t.is(keptOf('s1 s999 s3', {}, 3), 's3');
+  t.is(keptOf('s1 s25 s900 s999 s49', { daily: 3 }, 49), 's1 s25 s900 s999 s49');
+  t.is(keptOf('s25 s49 s26 s73', { daily: 3 }, 73), 's25 s49 s26 s73');
+});
+
+test('the last backup is the newest whatever the clock said, also after the cluster has lost its counter', async (t) => {
+  const { backUp, ids, url } = await withExpired(t);
+  await backUp([], { startedAtMs: 1 });
+  t.deepEqual(await ids(), ['c1-b3', 'c1-b2', 'c1-b1']);
+  const { archives, target } = await openCluster({ url });
+  t.like(await archives.nextLineage(target, signal), { sequence: 4 });
+});
+
+test('a kept backup that has vanished stops prune until it is forgotten or expires', async (t) => {
+  for (const isForgotten of [true, false]) {
+    const { url, prune, target, hasOld, backUp } = await withExpired(t);
+    target.retention.last = 2;
+    await t.throwsAsync(prune({ ...alone, forgetIds: ['c1-b1'] }), { code: 'CONFLICT' });
+    rmSync(join(url, 'clusters/c1/backups/c1-b1'));
+    t.regex((await prune()).warnings[0], /does not list backup c1-b1.*--forget c1-b1/);
+    t.true(hasOld());
+    await (isForgotten ? prune({ ...alone, forgetIds: ['c1-b1'] }) : backUp([]));
+    t.deepEqual((await prune()).warnings, []);
+    t.false(hasOld());
+  }
+});
+
+test('an empty listing takes nothing from a target that was added again', async (t) => {
+  const { url, hasOld } = await withExpired(t);
+  rmSync(join(url, 'clusters/c1/backups'), { recursive: true });
+  await (await openCluster({ url })).prune();
+  t.true(hasOld());
+});
+
+test('nothing is pruned without an agreed time, or while a hold is unreadable', async (t) => {
+  const { url, prune, runtime, archives, target, second, ids } = await withExpired(t);
+  runtime.clock.agreement = { agreedMs: () => undefined };
+  t.regex((await prune()).warnings[0], /do not agree on the time/);
+  runtime.clock.agreement = undefined;
+  await (await archives.open(target)).hold(second.manifest, { clusterId: 'c2', id: 'r1' });
+  writeFileSync(filesIn(url, 'clusters/c2/holds/*')[0], 'torn');
+  t.regex((await prune()).warnings[0], /No data is removed.*holds/);
+  t.is((await ids()).length, 2);
+});
+
+test('a hold counts although the clock of its restore is behind', async (t) => {
+  const { prune, archives, target, first, time } = await withExpired(t);
+  time.aheadMs = -40 * dayMs;
+  await (await archives.open(target)).hold(first.manifest, { clusterId: 'c2', id: 'r1' });
+  time.aheadMs = 0;
+  t.like(await prune(), { removedBackups: 0 });
+});
+
+test('a pin keeps a backup until it is removed, also one that arrives during a prune, and outlives its target', async (t) => {
+  const { prune, archives, target, first } = await withExpired(t);
+  const pin = (isPinned) => archives.setPinned(target, 'c1-b1', isPinned, signal);
+  await prune({ signal, mayDelete: () => pin(true) });
+  await archives.forget(target.id, signal);
+  await prune();
+  t.true(isSame(await readBack(target, first.manifest), [old, steady]));
+  await pin(false);
+  t.like(await prune(), { removedBackups: 1 });
+  await t.throwsAsync(pin(true), { code: 'NOT_FOUND' });
 });

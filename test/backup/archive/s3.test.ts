@@ -1,52 +1,18 @@
 /** An archive in shoal's own S3, behind a proxy that injects faults. */
 import { hash } from 'node:crypto';
-import { once } from 'node:events';
-import { createServer, request } from 'node:http';
 import test from 'ava';
 import { dataName } from '../../../agent/backup/archive/names.ts';
 import { openStore } from '../../../agent/backup/target/open-store.ts';
 import { cleanMessage, parseRetryAfterMs } from '../../../agent/image/store/refusal.ts';
 import { openS3Client } from '../../../agent/image/store/s3-client.ts';
 import { dayMs } from '../../../proto/units.ts';
-import { serveS3 } from '../../object/s3/serve.ts';
-import { access, principal, secret } from '../../object/s3/sign.ts';
+import { access } from '../../object/s3/sign.ts';
 import { prng } from '../../sim/prng.ts';
+import { refuse, startBucket } from './bucket.ts';
 import { isSame, large, openCluster, readBack, signal } from './rig.ts';
 
 const clock = { wallMs: Date.now };
 const md5 = (body) => hash('md5', body, 'base64');
-const refuse =
-  (status, code, more = '') =>
-  (_, answer) =>
-    answer.writeHead(status).end(`<Error><Code>${code}</Code>${more}</Error>`);
-
-const startBucket = async (t, { isLocked = false } = {}) => {
-  const s3 = await serveS3(t);
-  const token = `member:${principal.scope.id}`;
-  const call = (method, path, more = {}) => s3.call(method, `/vault${path}`, { token, ...more });
-  await call('PUT', '', { headers: isLocked ? { 'x-amz-bucket-object-lock-enabled': 'true' } : {} });
-  const proxy = { faults: [], rule: (_) => undefined, requests: [] };
-  const server = createServer((asked, answer) => {
-    proxy.requests.push(`${asked.method} ${asked.url}`);
-    const fault = proxy.faults.shift() ?? proxy.rule(asked);
-    if (fault) return fault(asked, answer);
-    const { method, headers } = asked;
-    asked.pipe(
-      request(s3.url + asked.url, { method, headers }, (got) =>
-        got.pipe(answer.writeHead(got.statusCode, got.headers)),
-      ),
-    );
-  });
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  t.teardown(() => server.close().closeAllConnections());
-  const address = {
-    url: 's3://vault/ site+ü/a',
-    endpoint: `http://127.0.0.1:${server.address().port}/`,
-    credentials: { accessKeyId: access, secretAccessKey: secret },
-  };
-  const pathOf = (name) => `/${encodeURIComponent(' site+ü')}/a/${name}`;
-  return { address, proxy, call, pathOf };
-};
 
 test('a backup outlasts 500, 503 and resets, a chunk takes one request, and prune frees space', async (t) => {
   const { address, proxy } = await startBucket(t);
@@ -244,4 +210,15 @@ test('whatever a server says becomes one short clean line, and a positive wait o
     t.true((parseRetryAfterMs(text, text) ?? 1) > 0);
   }
   t.is(parseRetryAfterMs('Tue, 29 Dec 2026 06:00:09 GMT', 'Tue, 29 Dec 2026 06:00:00 GMT'), 9_000);
+});
+
+test('delete markers do not count as freed space', async (t) => {
+  const { address, proxy } = await startBucket(t, { isLocked: true });
+  proxy.rule = ({ url }) => (url.includes('versions') ? refuse(403, 'AccessDenied') : undefined);
+  const { backUp, prune } = await openCluster(address);
+  await backUp([]);
+  await backUp([]);
+  const { freedBytes, warnings } = await prune();
+  t.is(freedBytes, 0);
+  t.regex(warnings[0], /only added delete markers/);
 });
