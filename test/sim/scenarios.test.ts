@@ -14,6 +14,7 @@ for (const name of [
   'growth',
   'flow',
   'disks',
+  'backups',
   'failover',
 ])
   test.serial(`simulator: the agent passes a seed of the scenario ${name}`, async (t) => {

@@ -2,6 +2,7 @@
 
 import { addressesScenario } from './scenario/addresses.ts';
 import { admissionScenario } from './scenario/admission.ts';
+import { backupsScenario } from './scenario/backups.ts';
 import { clocksScenario } from './scenario/clocks.ts';
 import { clusterScenario } from './scenario/cluster.ts';
 import { containersScenario } from './scenario/containers.ts';
@@ -42,6 +43,7 @@ export const scenarios: readonly Scenario[] = [
   failoverScenario(),
   disksScenario(),
   pointsScenario(),
+  backupsScenario(),
   outageScenario(),
 ];
 
