@@ -2,9 +2,12 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import { openBandwidth } from '../../../agent/backup/archive/bandwidth.ts';
+import { knownOf, openCatalogs } from '../../../agent/backup/archive/catalog.ts';
 import { openHolds } from '../../../agent/backup/archive/holds.ts';
 import { dataName } from '../../../agent/backup/archive/names.ts';
+import { pinBackup } from '../../../agent/backup/archive/pin-backup.ts';
 import { keptIds } from '../../../agent/backup/archive/retention.ts';
+import { fixedFormats } from '../../../agent/membership/formats.ts';
 import { dayMs, hourMs, MiB } from '../../../proto/units.ts';
 import { fakeTables } from '../../fake/tables.ts';
 import { alone, filesIn, isSame, large, openCluster, readBack, signal, temporaryFolder } from './rig.ts';
@@ -252,4 +255,22 @@ test('a pin keeps a backup until it is removed, also one that arrives during a p
   await pin(false);
   t.like(await prune(), { removedBackups: 1 });
   await t.throwsAsync(pin(true), { code: 'NOT_FOUND' });
+});
+
+test('a backup that prune has begun to delete cannot be pinned', async (t) => {
+  const [catalog, manifest] = [openCatalogs(fakeTables(), fixedFormats())('t1'), { id: 'b1', warnings: [] }];
+  await catalog.add(knownOf(manifest));
+  await catalog.setExpiring('b1', true);
+  await t.throwsAsync(
+    pinBackup(catalog, async () => manifest),
+    { code: 'CONFLICT' },
+  );
+  t.deepEqual(await catalog.pins(), []);
+});
+
+test('beside older hosts there is no lineage, catalog or pin', async (t) => {
+  const catalog = openCatalogs(fakeTables(), fixedFormats(9))('t1');
+  await catalog.add({ id: 'b1' });
+  t.deepEqual([await catalog.nextSequence(0), await catalog.all()], [undefined, []]);
+  await t.throwsAsync(catalog.setPinned('b1', true), { message: /upgraded to format 10/ });
 });
