@@ -23,6 +23,7 @@ import { rekeep } from './content/rekeep.ts';
 import { type ChunkFiles, openChunkFiles } from './disk/chunk-files.ts';
 import { retireTogether } from './disk/directories.ts';
 import { directoryMemory } from './disk/directory-memory.ts';
+import { waitForMounts } from './disk/late-mounts.ts';
 import { chunkShelf, type Shelf } from './disk/shelf.ts';
 import { openReads } from './gc/open-reads.ts';
 import { referenceRows } from './gc/reference-rows.ts';
@@ -122,6 +123,8 @@ export const openChunks = async (
 
   const formats = world.formats ?? fixedFormats();
   const directories = directoryMemory(sub(keyValue, 'chunk-directory'));
+  if (settings.mountWaitMs)
+    await waitForMounts(parts.runtime, world.directories, directories.known(), settings.mountWaitMs);
   const openFiles = world.openFiles ?? openChunkFiles;
   const filesOf = (shelf: Shelf): Promise<ChunkFiles> =>
     openFiles(

@@ -1,11 +1,14 @@
+import type { Pool } from '../base/mounts.ts';
 import type { ClassedDirectory, Space } from './class/directories.ts';
 
 /** What an operator, a test or the simulator may set; each falls back to a bound of this room. */
 export interface ChunkSettings {
   /** Left free in each data directory. Default `reserveBytesDefault`. */
   readonly reserveBytes?: number;
+  /** How long the start waits for disks that are not mounted yet. Default: not at all. */
+  readonly mountWaitMs?: number;
   /** Also left free: the space on that file system that was promised to servers. */
-  readonly promisedBytes?: ((device: number) => number) | undefined;
+  readonly promisedBytes?: ((pool: Pool) => number) | undefined;
   /** Without it the directories have no classes. */
   classify?(path: string): Promise<ClassedDirectory>;
   /** Default: what its file system reports. */

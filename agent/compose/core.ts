@@ -1,11 +1,15 @@
 /** The storage core that all services stand on: membership, ring, tables, chunks, journal and sagas. */
 
+import { uptime } from 'node:os';
 import { join } from 'node:path';
 import { hostFinding, hostSubject } from '../../proto/finding.ts';
 import type { ClusterId } from '../../proto/ids.ts';
+import { secondMs } from '../../proto/units.ts';
 import { makeFolder } from '../base/durable-path.ts';
+import type { Pool } from '../base/mounts.ts';
 import { type Chunks, openChunks } from '../chunk/chunks.ts';
 import { classify, directoryClasses, spaceOf } from '../chunk/class/directories.ts';
+import { mountWaitMsAt } from '../chunk/disk/late-mounts.ts';
 import { systemMeters } from '../chunk/pacing/system-meters.ts';
 import { holdFindings } from '../cluster/clock-findings.ts';
 import { type InviteBook, openInviteBook } from '../cluster/invite-book.ts';
@@ -43,7 +47,7 @@ export interface Core extends Node {
   readonly chunkDirectories: readonly string[];
   readonly classes: HostClasses;
   /** Compute opens later, and then says here how much of each file system it has promised to servers. */
-  readonly serverDisks: { promisedBytes(device: number): number };
+  readonly serverDisks: { promisedBytes(pool: Pool): number };
   readonly journal: OpenJournal;
   readonly sagas: RunningSagas;
 }
@@ -128,7 +132,7 @@ export const openCore = async (node: Node): Promise<Core> => {
   await makeFolder(ownChunks);
   const chunkDirectories = config.chunkDirectories ?? [ownChunks];
   const serverDisks: Core['serverDisks'] = { promisedBytes: () => 0 };
-  const promisedBytes = (device: number): number => serverDisks.promisedBytes(device);
+  const promisedBytes = (pool: Pool): number => serverDisks.promisedBytes(pool);
   const chunks = await openChunks(
     {
       ...{ runtime, rpc, bulk, ring, members, tables, formats },
@@ -137,7 +141,11 @@ export const openCore = async (node: Node): Promise<Core> => {
       directories: chunkDirectories,
       meters: systemMeters(chunkDirectories),
     },
-    { promisedBytes, classify: (path) => classify(path, config.diskClasses) },
+    {
+      promisedBytes,
+      mountWaitMs: mountWaitMsAt(uptime() * secondMs),
+      classify: (path) => classify(path, config.diskClasses),
+    },
   );
   closing('chunks', () => chunks.stop());
   const metadata = directoryClasses({ isInUse: () => true, space: (path) => spaceOf(path, promisedBytes) }, [

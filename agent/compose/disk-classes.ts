@@ -2,7 +2,7 @@
 import { resolve } from 'node:path';
 import { type CheckResult, hostFinding } from '../../proto/finding.ts';
 import type { HostDirectory } from '../../proto/rest/cluster/host.ts';
-import { isWithin } from '../chunk/class/detect.ts';
+import { isWithin } from '../base/mounts.ts';
 import { type DirectoryClasses, otherClass } from '../chunk/class/directories.ts';
 import type { Timers } from '../runtime/ports.ts';
 

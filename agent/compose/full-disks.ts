@@ -1,6 +1,7 @@
 /** Disks that have come to the room that is kept free: nothing new goes there, and rows still do until it is used up. */
-import { statfsSync, statSync } from 'node:fs';
+import { statfsSync } from 'node:fs';
 import { MiB } from '../../proto/units.ts';
+import { type Pool, poolOf } from '../base/mounts.ts';
 import { reserveBytesDefault } from '../chunk/limits.ts';
 
 /** For an operator: of each full disk the first of `directories` on it, with what is left. One that cannot be asked is another finding. */
@@ -8,14 +9,14 @@ export const fullDisks = (
   directories: readonly string[],
   keptFree = reserveBytesDefault,
 ): readonly string[] => {
-  const full = new Map<number, string>();
+  const full = new Map<Pool, string>();
   for (const directory of directories)
     try {
-      const { dev } = statSync(directory);
+      const pool = poolOf(directory);
       const { bavail, bsize } = statfsSync(directory);
       const freeBytes = bavail * bsize;
-      if (freeBytes <= keptFree && !full.has(dev))
-        full.set(dev, `${directory}, ${Math.floor(freeBytes / MiB)} MiB left`);
+      if (freeBytes <= keptFree && !full.has(pool))
+        full.set(pool, `${directory}, ${Math.floor(freeBytes / MiB)} MiB left`);
     } catch {
       // Its disk is gone: `directoriesRetired` says so, or the agent ends.
     }

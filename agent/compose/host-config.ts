@@ -8,6 +8,7 @@ import { join, resolve } from 'node:path';
 import { hasCode, ShoalError } from '../../proto/error.ts';
 import { parseSize } from '../../proto/units.ts';
 import { writeFileAtomic } from '../base/atomic-file.ts';
+import { poolOf, sumByPool } from '../base/mounts.ts';
 import { storageAddressFault } from '../cluster/settings/address.ts';
 import { readConfigFile } from '../cluster/settings/config-file.ts';
 import { chunkDirectoriesMax, firstPortMax } from '../cluster/settings/host-schema.ts';
@@ -57,8 +58,12 @@ const capacityOf = (text: string): number => {
 
 /** Directories on one disk share its room. */
 const freeShare = (directories: readonly string[]): number => {
-  const disks = new Map(directories.map((directory) => [statSync(directory).dev, statfsSync(directory)]));
-  const free = [...disks.values()].reduce((sum, { bavail, bsize }) => sum + bavail * bsize, 0);
+  const free = sumByPool(
+    directories.map((directory) => {
+      const { bavail, bsize } = statfsSync(directory);
+      return [poolOf(directory), bavail * bsize];
+    }),
+  );
   return Math.floor(free * diskShareDefault);
 };
 

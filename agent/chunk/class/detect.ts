@@ -5,6 +5,7 @@
 import { readdir, readFile, realpath, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import type { DiskClass } from '../../../proto/policy.ts';
+import { mountOf } from '../../base/mounts.ts';
 
 export interface Kernel {
   readonly sysfs: string;
@@ -36,23 +37,6 @@ const classOfDevice = async (link: string): Promise<Found> => {
   if (members.length > 0) return classOfAll(members);
   const rotational = await textOf(join(device, 'queue/rotational'));
   return rotational === undefined ? undefined : rotational === '0' ? 'ssd' : 'hdd';
-};
-
-export const isWithin = (path: string, directory: string): boolean =>
-  join(path, '/').startsWith(join(directory, '/'));
-
-const unescaped = (field: string): string =>
-  field.replace(/\\([0-7]{3})/g, (_, octal: string) => String.fromCharCode(Number.parseInt(octal, 8)));
-
-/** The mount that holds `path`. A later line of mountinfo covers the earlier ones. See proc_pid_mountinfo(5). */
-const mountOf = (mountinfo: string, path: string): { type: string; source: string } | undefined => {
-  const mounts = mountinfo.split('\n').flatMap((line) => {
-    const [own = '', ofFileSystem = ''] = line.split(' - ');
-    const point = unescaped(own.split(' ')[4] ?? '');
-    const [type = '', source = ''] = ofFileSystem.split(' ');
-    return point && isWithin(path, point) ? [{ point, type, source: unescaped(source) }] : [];
-  });
-  return mounts.sort((a, b) => a.point.length - b.point.length).at(-1);
 };
 
 /** btrfs reports a device number of its own, and its mount names only one of its devices. */

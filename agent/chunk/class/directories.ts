@@ -1,9 +1,10 @@
 /** The class and the space of this host's directories, and which of them a chunk of each class should go to. */
-import { stat, statfs } from 'node:fs/promises';
+import { statfs } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import type { DiskClass } from '../../../proto/policy.ts';
 import { GiB } from '../../../proto/units.ts';
-import { detectClass, isWithin } from './detect.ts';
+import { isWithin, type Pool, poolOf } from '../../base/mounts.ts';
+import { detectClass } from './detect.ts';
 
 export interface ClassedDirectory {
   readonly path: string;
@@ -33,9 +34,9 @@ export const classify = async (
 };
 
 /** Of the directory's file system, without the space that was promised to servers. */
-export const spaceOf = async (path: string, promisedBytes: (device: number) => number): Promise<Space> => {
-  const [{ dev }, { blocks, bavail, bsize }] = [await stat(path), await statfs(path)];
-  return { sizeBytes: blocks * bsize, freeBytes: Math.max(0, bavail * bsize - promisedBytes(dev)) };
+export const spaceOf = async (path: string, promisedBytes: (pool: Pool) => number): Promise<Space> => {
+  const { blocks, bavail, bsize } = await statfs(path);
+  return { sizeBytes: blocks * bsize, freeBytes: Math.max(0, bavail * bsize - promisedBytes(poolOf(path))) };
 };
 
 /** A class overflows before its disks are full, because an SSD often holds the metadata too. */

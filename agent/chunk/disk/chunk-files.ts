@@ -8,6 +8,7 @@ import { hasCode, ShoalError } from '../../../proto/error.ts';
 import type { ChunkId } from '../../../proto/ids.ts';
 import { boundedMap } from '../../base/bounded-map.ts';
 import { coalesce } from '../../base/coalesce.ts';
+import { sumByPool } from '../../base/mounts.ts';
 import { keyedSerial } from '../../base/serial.ts';
 import { type Formats, fixedFormats } from '../../membership/formats.ts';
 import type { Runtime } from '../../runtime/ports.ts';
@@ -277,10 +278,12 @@ export const openChunkFiles = async (
     held,
     async space() {
       const free = await Promise.all(
-        directories.filter(inUse).map(({ freeBytes }) => freeBytes().catch(() => 0)),
+        directories
+          .filter(inUse)
+          .map(async ({ path, pool = path, freeBytes }) => [pool, await freeBytes().catch(() => 0)] as const),
       );
       noticeRetired();
-      return { ...held(), freeBytes: free.reduce((sum, bytes) => sum + bytes, 0) };
+      return { ...held(), freeBytes: sumByPool(free) };
     },
   };
 };

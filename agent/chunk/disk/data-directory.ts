@@ -10,6 +10,7 @@ import type { ChunkId } from '../../../proto/ids.ts';
 import { writeFileAtomic } from '../../base/atomic-file.ts';
 import { makeFolder } from '../../base/durable-path.ts';
 import { fileSystemOf } from '../container/file-systems.ts';
+import { type Pool, poolOf } from '../../base/mounts.ts';
 import { freeSpaceAgeMs, quarantineFilesMax } from '../limits.ts';
 import { type ContainerFiles, openContainerFiles } from './container-files.ts';
 import { diskAt } from './disk.ts';
@@ -27,6 +28,8 @@ export interface DataDirectory {
   readonly isStalled: boolean;
   /** Is a disk of its own mounted here? */
   readonly kind: DirectoryKind;
+  /** Absent: it shares its space with no other. */
+  readonly pool?: Pool;
   readonly containers: ContainerFiles;
   readonly singles: SingleFiles;
   /** Keeps damaged bytes for whoever looks into the disk. Best effort. */
@@ -41,7 +44,7 @@ export interface DataDirectory {
 
 export interface DataDirectorySettings {
   readonly reserveBytes: number;
-  readonly promisedBytes?: ((device: number) => number) | undefined;
+  readonly promisedBytes?: ((pool: Pool) => number) | undefined;
   /** Monotonic, ms. */
   readonly now: () => number;
   /** The folder of its files. Default `chunk`. */
@@ -83,17 +86,20 @@ const quarantineIn = async (folder: string, id: ChunkId, bytes: Uint8Array): Pro
   for (const { path } of aged.sort((a, b) => b.atMs - a.atMs).slice(quarantineFilesMax)) await unlink(path);
 };
 
+export const isUnmounted = async (root: string, known: DirectoryKind | undefined): Promise<boolean> =>
+  known === 'mount' ? !(await isMountPoint(root)) : known !== undefined && !existsSync(root);
+
 export const openDataDirectory = async (
   root: string,
   settings: DataDirectorySettings,
 ): Promise<DataDirectory> => {
+  if (await isUnmounted(root, settings.known)) throw new ShoalError('INTERNAL', 'its disk is not mounted');
   const kind = (await isMountPoint(root)) ? 'mount' : 'folder';
-  const isGone = settings.known === 'mount' ? kind !== 'mount' : settings.known && !existsSync(root);
-  if (isGone) throw new ShoalError('INTERNAL', 'its disk is not mounted');
   const { shelf = 'chunk' } = settings;
   const quarantine = join(root, 'v1', 'quarantine');
   await makeFolder(quarantine);
   const device = await deviceOf(root);
+  const pool = poolOf(root);
   let retired: string | undefined;
   const disk = diskAt(root, (why) => {
     retired ??= why;
@@ -101,7 +107,7 @@ export const openDataDirectory = async (
 
   let space = { atMs: -Infinity, freeBytes: 0 };
   let measuring: Promise<void> | undefined;
-  const reservedBytes = (): number => settings.reserveBytes + (settings.promisedBytes?.(device) ?? 0);
+  const reservedBytes = (): number => settings.reserveBytes + (settings.promisedBytes?.(pool) ?? 0);
   const measure = async (): Promise<void> => {
     const seen = await statfs(root);
     if ((await deviceOf(root)) !== device) disk.retire('another disk is in its place');
@@ -121,6 +127,7 @@ export const openDataDirectory = async (
   return {
     path: root,
     kind,
+    pool,
     get retired() {
       return retired;
     },

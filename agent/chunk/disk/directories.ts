@@ -4,6 +4,8 @@
  * A directory whose disk fails, is read-only or is gone is retired until the next start: nothing is written to it, and
  * what it holds counts as absent, so that it is repaired into the others. While it can be read it still serves reads.
  */
+
+import type { Pool } from '../../base/mounts.ts';
 import type { Clock, Log } from '../../runtime/ports.ts';
 import {
   closedDirectory,
@@ -18,7 +20,7 @@ import type { Shelf } from './shelf.ts';
 export interface DirectorySettings {
   readonly directories: readonly string[];
   readonly reserveBytes: number;
-  readonly promisedBytes?: ((device: number) => number) | undefined;
+  readonly promisedBytes?: ((pool: Pool) => number) | undefined;
   /** By path: what they were when they were last used. */
   readonly known?: ReadonlyMap<string, DirectoryKind>;
   /** What is kept there. Default chunks, which are good when they are what their names say. */

@@ -2,9 +2,10 @@
  * Servers and chunks may share a file system. Servers are offered only the space that is free or already theirs,
  * and the chunk store leaves alone what servers were promised and have not written yet.
  */
-import { globSync, lstatSync, statfsSync, statSync } from 'node:fs';
+import { globSync, lstatSync, statfsSync } from 'node:fs';
 import { join } from 'node:path';
 import { GiB, secondMs } from '../../../proto/units.ts';
+import { type Pool, poolOf } from '../../base/mounts.ts';
 import type { Clock } from '../../runtime/ports.ts';
 import { imageReserveBytes } from '../limits.ts';
 import type { Claims } from './claims.ts';
@@ -12,8 +13,8 @@ import type { Claims } from './claims.ts';
 export interface DiskSpace {
   /** What all claims together may reach. */
   capacityGiB(): number;
-  /** The free space on the file system `device` that belongs to servers. */
-  promisedBytes(device: number): number;
+  /** The free space of that pool that belongs to servers. */
+  promisedBytes(pool: Pool): number;
 }
 
 /** Measuring looks at every file of every machine. */
@@ -25,7 +26,7 @@ export const openDiskSpace = (
   { clock, claims }: { readonly clock: Clock; readonly claims: Pick<Claims, 'total'> },
   { directory, diskRatio = 1 }: { readonly directory: string; readonly diskRatio?: number },
 ): DiskSpace => {
-  const ownDevice = statSync(directory).dev;
+  const ownPool = poolOf(directory);
   let written = { atMs: -Infinity, bytes: 0 };
 
   const writtenBytes = (): number => {
@@ -43,8 +44,8 @@ export const openDiskSpace = (
       const bytes = Math.max(0, bavail * bsize - imageReserveBytes) + writtenBytes();
       return Math.floor((bytes / GiB) * diskRatio);
     },
-    promisedBytes: (device) =>
-      device === ownDevice
+    promisedBytes: (pool) =>
+      pool === ownPool
         ? Math.max(0, Math.ceil((claims.total().diskGiB * GiB) / diskRatio) - writtenBytes())
         : 0,
   };
