@@ -8,6 +8,7 @@ import { type Backup, openBackup } from './compose/backup.ts';
 import { openContext } from './compose/context.ts';
 import { openCore } from './compose/core.ts';
 import { readAdminPassword } from './compose/credentials.ts';
+import { isRecordDiskFull } from './compose/full-disks.ts';
 import { apiUrlOf } from './compose/host.ts';
 import { openLeftovers } from './compose/leftovers.ts';
 import { openNode, type StartOptions } from './compose/node.ts';
@@ -79,6 +80,7 @@ export const startAgent = async (
       atMs: core.runtime.clock.wallMs(),
       storageUsedBytes: usedBytes,
       storageFreeBytes: freeBytes,
+      ...(isRecordDiskFull(directory) && { isRecordDiskFull: true }),
     });
   };
   const vitals = startReconciler(

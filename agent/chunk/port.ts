@@ -139,6 +139,8 @@ export interface ContentStore {
 export interface ChunkBody {
   readonly bytes: Uint8Array;
   readonly signal: AbortSignal;
+  /** How far it may reach into the space that its owners keep free, from 0, the default, to 1. */
+  readonly reserveShare?: number | undefined;
   /** The bytes may change from now on. A slow owner can delay this beyond the put, and a failed put may omit it. */
   released(): void;
 }

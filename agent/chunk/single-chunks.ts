@@ -50,14 +50,14 @@ export const singleChunks = ({
 
   return {
     placement,
-    async put(id, { bytes, signal, released }, user, claim, diskClass) {
+    async put(id, { bytes, signal, released, reserveShare }, user, claim, diskClass) {
       using watch = watchOwners(id, signal);
       const referred = copies.references.add([{ id, length: bytes.length }], user, claim, diskClass);
       const sent = Promise.withResolvers<void>();
       try {
         await Promise.all([
           referred,
-          copies.put(id, bytes, watch.signal, referred, sent.resolve, true, diskClass),
+          copies.put(id, bytes, watch.signal, referred, sent.resolve, true, diskClass, reserveShare),
         ]);
         void sent.promise.then(released);
       } catch (error) {

@@ -2,10 +2,11 @@
 import { clusterRoutes } from '../../proto/rest/cluster.ts';
 import type { ApiServer } from '../http/port.ts';
 import type { Members } from '../membership/port.ts';
+import { areRecordDisksFull } from '../membership/storage-room.ts';
 import type { Ring } from '../ring/port.ts';
 
 export interface ReadinessParts {
-  readonly members: Pick<Members, 'self' | 'get' | 'isReachable'>;
+  readonly members: Pick<Members, 'self' | 'get' | 'list' | 'isReachable'>;
   readonly ring: Pick<Ring, 'newest' | 'partitionCount' | 'ownerSets'>;
   /** Has the agent finished starting? */
   isReady(): boolean;
@@ -27,6 +28,9 @@ export const whyNotReady = (parts: ReadinessParts): string | undefined => {
   if (members.get(members.self)?.state === 'draining') return 'the host is drained';
   if (parts.isInMaintenance()) return 'the host is in maintenance';
   if (partitionsWithQuorum(parts) <= ring.partitionCount / 2) return 'the host cannot reach a quorum';
+  // Where many hosts are full, clients need all of them to read and delete.
+  if (members.get(members.self)?.vitals?.isRecordDiskFull && !areRecordDisksFull(members))
+    return 'the disk of the host is full';
   return undefined;
 };
 

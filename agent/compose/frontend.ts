@@ -8,6 +8,7 @@ import { certificateCheckMs, endpointsMax } from '../http/limits.ts';
 import type { Http } from '../http/port.ts';
 import { type HostCertificates, openCertificates } from '../http/tls/certificates.ts';
 import { subjectOf } from '../http/tls/cluster-certificate.ts';
+import { recentHosts, requireRecordRoom } from '../membership/storage-room.ts';
 import { openPanel } from '../panel/serve.ts';
 import { startReconciler } from '../runtime/reconciler.ts';
 import { certificateNames } from './certificate-names.ts';
@@ -80,6 +81,7 @@ export const openFrontends = async (core: Core): Promise<Frontends> => {
   });
   core.closing('certificates', reconciler.stop);
   core.addHealthCheck(checkOf('CERTIFICATE_PROBLEM', certificates.findings));
+  const hosts = recentHosts(core.members, runtime.clock);
   const forS3 = settings.track(({ trustedProxies, allowHttp, requestsPerProject }) => ({
     trustedProxies,
     allowHttp,
@@ -91,6 +93,7 @@ export const openFrontends = async (core: Core): Promise<Frontends> => {
       settings: settings.current,
       certificates,
       plainPaths,
+      requireRecordRoom: () => requireRecordRoom(hosts),
       isPanelOrigin: (origin) => isPanelOrigin(core, origin),
     },
     s3: { settings: () => forS3, certificates },

@@ -3,6 +3,7 @@ import { statfsSync } from 'node:fs';
 import { MiB } from '../../proto/units.ts';
 import { type Pool, poolOf } from '../base/mounts.ts';
 import { reserveBytesDefault } from '../chunk/limits.ts';
+import { logReserveBytes } from '../disk/limits.ts';
 
 /** For an operator: of each full disk the first of `directories` on it, with what is left. One that cannot be asked is another finding. */
 export const fullDisks = (
@@ -12,13 +13,17 @@ export const fullDisks = (
   const full = new Map<Pool, string>();
   for (const directory of directories)
     try {
-      const pool = poolOf(directory);
       const { bavail, bsize } = statfsSync(directory);
       const freeBytes = bavail * bsize;
-      if (freeBytes <= keptFree && !full.has(pool))
-        full.set(pool, `${directory}, ${Math.floor(freeBytes / MiB)} MiB left`);
+      if (freeBytes > keptFree) continue;
+      const pool = poolOf(directory);
+      if (!full.has(pool)) full.set(pool, `${directory}, ${Math.floor(freeBytes / MiB)} MiB left`);
     } catch {
       // Its disk is gone: `directoriesRetired` says so, or the agent ends.
     }
   return [...full.values()];
 };
+
+/** Tenants' records stop where their disks' logs do. */
+export const isRecordDiskFull = (directory: string): boolean =>
+  fullDisks([directory], logReserveBytes).length > 0;

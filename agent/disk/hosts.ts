@@ -1,6 +1,7 @@
 /** Where logs go: to reachable hosts of the newest layout, in different zones where possible. */
 import type { HostId } from '../../proto/ids.ts';
 import type { Members } from '../membership/port.ts';
+import { areChunkDisksFull } from '../membership/storage-room.ts';
 import type { Roster } from '../peer/roster/roster.ts';
 import type { OwnRing } from '../ring/open-ring.ts';
 import type { Hosts } from './parts.ts';
@@ -34,6 +35,7 @@ export const openHosts = ({
   return {
     self,
     isLeaving,
+    areFull: () => areChunkDisksFull(members),
     all: () => roster.list().map(({ hostId }) => hostId),
     isReachable: (host) => host === self || members.isReachable(host),
     isRemoved: (host) => !roster.has(host),

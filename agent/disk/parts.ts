@@ -27,6 +27,8 @@ export interface Hosts {
   isLeaving(host: HostId): boolean;
   /** Off the roster, so it will never answer again. */
   isRemoved(host: HostId): boolean;
+  /** So many are down to their reserve that disks take no writes. */
+  areFull(): boolean;
   /** Whether this host does the periodic work for that key. For a moment two hosts may, or none. */
   leads(key: string): boolean;
 }

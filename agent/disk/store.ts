@@ -27,7 +27,12 @@ export interface Store {
   /** False only if all of that leaf's range is zeros. */
   hasData(root: Root, leaf: number): Promise<boolean>;
   /** The result is durable, and may be committed as long as the disk has the version of `disk`. */
-  edit(disk: DiskRecord, signal: AbortSignal, work: (editor: MapEditor) => Promise<void>): Promise<Root>;
+  edit(
+    disk: DiskRecord,
+    signal: AbortSignal,
+    work: (editor: MapEditor) => Promise<void>,
+    reserveShare?: number,
+  ): Promise<Root>;
 }
 
 export const leafBytes = leafBlocks * blockBytes;
@@ -84,15 +89,21 @@ export const openStore = (
       if (await maps.hasEntries(map, leaf)) return true;
       return base !== null && (await images.open(base)).hasData(leaf * leafBytes, leafBytes);
     },
-    edit: (disk, signal, work) =>
-      writePacks({ inventory, cipher }, disk, signal, async (writer) => {
-        const editor = mapEditor(
-          { maps, packs, mayPatch: mayPatch(), takeTurns: openTurns() },
-          writer,
-          disk.root,
-        );
-        await work(editor);
-        return editor.finish();
-      }),
+    edit: (disk, signal, work, reserveShare) =>
+      writePacks(
+        { inventory, cipher },
+        disk,
+        signal,
+        async (writer) => {
+          const editor = mapEditor(
+            { maps, packs, mayPatch: mayPatch(), takeTurns: openTurns() },
+            writer,
+            disk.root,
+          );
+          await work(editor);
+          return editor.finish();
+        },
+        reserveShare,
+      ),
   };
 };

@@ -22,7 +22,7 @@ export interface DiskWriter {
   /** Throws DAMAGED if no good copy of a block is left. */
   read(block: number, into: Uint8Array): Promise<void>;
   /** Undefined if `write` and `zero` may be called now. Otherwise ask again when it resolves. Throws DISK_FULL. */
-  room(): Promise<void> | undefined;
+  room(change?: 'write' | 'zero'): Promise<void> | undefined;
   write(block: number, bytes: Uint8Array): void;
   zero(block: number, count: number): void;
   /** Throws DISK_FULL. */
@@ -81,10 +81,12 @@ export const openWriter = (
     usedBytes += length;
     if (usedBytes >= quietBytesMax) [usedBytes, busyMs] = [0, runtime.clock.monotonicMs()];
   };
+  const hasRoom = (): boolean => copies.hasRoom() && !parts.hosts.areFull() && !log.isOnReserve();
+  const isStuck = (): boolean => hasCode(log.problem(), 'DISK_FULL');
   const whyFull = (): string | undefined => {
-    wasRefused &&= !copies.hasRoom();
-    if (wasRefused) return 'this host has no room for its log';
-    return hasCode(log.problem(), 'DISK_FULL') ? 'the cluster has no room for its data' : undefined;
+    wasRefused &&= !hasRoom();
+    if (wasRefused && !copies.hasRoom()) return 'this host has no room for its log';
+    return wasRefused || isStuck() ? 'the cluster has no room for its data' : undefined;
   };
   const refuseIfFull = (): void => {
     const why = whyFull();
@@ -143,10 +145,11 @@ export const openWriter = (
     whyFull,
     isQuiet: () => runtime.clock.monotonicMs() - busyMs >= 2 * parts.settings.refreshEveryMs,
     read: (block, into) => persistently(() => readOnce(block, into)),
-    room() {
+    room(change = 'write') {
       signal.throwIfAborted();
-      wasRefused = !copies.hasRoom();
-      refuseIfFull();
+      if (change === 'zero') log.noteTrim(isStuck() || !hasRoom());
+      else wasRefused = !hasRoom();
+      if (change === 'write' || (isStuck() && log.isBacklogged())) refuseIfFull();
       return log.isBacklogged() ? log.progress() : holds.wait();
     },
     write(block, bytes) {
@@ -160,7 +163,9 @@ export const openWriter = (
       const flushes = log.segments.flatMap(({ replicator }) => replicator.flush() ?? []);
       if (flushes.length === 0) return;
       const flushed = Promise.all(flushes).then(() => true);
-      while (!(await within(runtime, stalledAfterMs, flushed, () => false))) refuseIfFull();
+      // Full hosts take no more of the log. A trim then becomes durable when it is compacted.
+      while (!(await within(runtime, stalledAfterMs, flushed, () => false)))
+        if (isStuck() || !log.hasTrim()) refuseIfFull();
     },
     hasData: (leaf) =>
       persistently(

@@ -26,6 +26,8 @@ export interface Frontend {
   readonly certificates?: Certificates;
   /** Paths that answer plain HTTP even when it is turned off. */
   readonly plainPaths?: readonly string[];
+  /** Throws DISK_FULL while tenants may add no records. */
+  requireRecordRoom?(): void;
   /** Is this the origin of the panel on a host of this cluster? */
   isPanelOrigin?(origin: string): boolean;
 }

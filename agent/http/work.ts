@@ -7,7 +7,15 @@ import { readJson } from './body.ts';
 import { type Desk, type Exchange, headerOf, type Work } from './exchange.ts';
 import { jsonBodyBytesMax } from './limits.ts';
 import { checkPolicy } from './policy.ts';
-import type { ApiAnswer, ApiRequest, Handler, Principal, RawRequest } from './port.ts';
+import {
+  type ApiAnswer,
+  type ApiRequest,
+  type Handler,
+  isAdmin,
+  type Principal,
+  type RawRequest,
+} from './port.ts';
+import { addsRecords } from './record-growth.ts';
 import { type Check, compileCheck } from './validate.ts';
 
 /** A token that nobody issued is no token to a public route; a quorum that is missing stays an error there too. */
@@ -85,6 +93,7 @@ export const routeWork = <R extends Route>(desk: Desk, route: R, handler: Handle
   const checkBody: Check | undefined = route.body && compileCheck(route.body, 'the body');
   const checkQuery: Check | undefined = route.query && compileCheck(route.query, 'the query');
   const bytesMax = route.bodyBytesMax ?? jsonBodyBytesMax;
+  const needsRoom = addsRecords(route);
   return async (exchange) => {
     const { raw, body, query } = exchange;
     const { origin } = exchange;
@@ -94,6 +103,7 @@ export const routeWork = <R extends Route>(desk: Desk, route: R, handler: Handle
     if (principal) exchange.share.countCaller(principal);
     // Swift counts its visitors itself, against the owner of the container.
     else if (route.api !== 'object') exchange.share.countAddress();
+    if (needsRoom && !(principal && isAdmin(principal))) desk.frontend.requireRecordRoom?.();
     checkQuery?.(Object.fromEntries(query));
     const json = checkBody && (await readJson(raw, body, bytesMax));
     checkBody?.(json ?? null);

@@ -42,6 +42,8 @@ export interface Vitals {
   readonly atMs: number;
   readonly storageUsedBytes: number;
   readonly storageFreeBytes: number;
+  /** The disk of the data directory is down to the space that is kept for reading and deleting. */
+  readonly isRecordDiskFull?: boolean;
   readonly memoryTotalMiB: number;
   readonly memoryClaimedMiB: number;
   readonly vcpusTotal: number;

@@ -34,6 +34,27 @@ export const isClusterFull = (members: Hosts): boolean => {
   return count > 1 || (count === 1 && members.list().filter(storesData).length < 3);
 };
 
+/** Do many writes lack a quorum for that reason? A few such hosts in a large cluster must not stop all of it. */
+const isWidespread = (members: Hosts, isFull: (member: Member) => boolean): boolean => {
+  const hosts = members.list().filter(storesData);
+  return hosts.filter(isFull).length >= (hosts.length < 3 ? 1 : Math.max(2, hosts.length / 4));
+};
+
+export const areChunkDisksFull = (members: Hosts): boolean =>
+  isWidespread(members, ({ vitals }) => vitals?.storageFreeBytes === 0);
+
+export const areRecordDisksFull = (members: Hosts): boolean =>
+  isWidespread(members, ({ vitals }) => vitals?.isRecordDiskFull === true);
+
+/** For requests that add records. `what` follows "Cannot". Throws DISK_FULL. */
+export const requireRecordRoom = (members: Hosts, what = 'store this change'): void => {
+  if (areRecordDisksFull(members))
+    throw new ShoalError(
+      'DISK_FULL',
+      `Cannot ${what}: the cluster's storage is nearly full, and the rest is kept for reading and deleting. Delete data, or ask an admin to add space`,
+    );
+};
+
 /** For paths that ask on every request: listing 200 hosts costs as much as a small upload. */
 export const recentHosts = (members: Hosts, clock: Pick<Clock, 'monotonicMs'>): Hosts => {
   let seen = { atMs: -Infinity, hosts: members.list() };
@@ -53,6 +74,7 @@ export const requireRoom = (members: Hosts, what: string): void => {
       'DISK_FULL',
       `Cannot ${what}: the cluster's storage is nearly full, and the rest is kept for running servers. Delete data, or ask an admin to add space`,
     );
+  requireRecordRoom(members, what);
 };
 
 /** Passes bytes on for as long as the cluster has room. */

@@ -19,6 +19,7 @@ import { open } from 'lmdb';
 import { ShoalError } from '../../proto/error.ts';
 import { makeFolderSync, syncPathsSync } from '../base/durable-path.ts';
 import { type Change, Changes } from './changes.ts';
+import { cannotFit, type PageCounts, silenceCommitErrors } from './full-disk.ts';
 import { groupCommit } from './group-commit.ts';
 import { appliedKey, checkKey } from './key.ts';
 import type { KeyRange, KeyValue, KeyValueReader } from './key-value.ts';
@@ -43,6 +44,7 @@ export const appliedIn = (database: ReturnType<typeof openDatabase>): number => 
 export const openKeyValue = (options: { readonly directory: string }): LocalStore => {
   const { directory } = options;
   const database = openDatabase(directory);
+  silenceCommitErrors();
   let isClosing = false;
   const checkOpen = (): void => {
     if (isClosing) throw new ShoalError('BUSY', `The store in ${JSON.stringify(directory)} is closed`);
@@ -85,8 +87,13 @@ export const openKeyValue = (options: { readonly directory: string }): LocalStor
   })();
 
   /** Puts them into lmdb, which has all groups up to `last` then. */
-  const settle = (changes: Iterable<Change>, last: number): Promise<void> =>
+  const settle = (changes: readonly Change[], last: number): Promise<void> =>
     cache.around(async () => {
+      if (cannotFit(directory, () => database.getStats() as PageCounts, changes))
+        throw new ShoalError(
+          'DISK_FULL',
+          `Cannot write to the store in ${JSON.stringify(directory)}: the disk is full`,
+        );
       const mark = Buffer.alloc(8);
       mark.writeDoubleLE(last);
       try {
@@ -110,7 +117,7 @@ export const openKeyValue = (options: { readonly directory: string }): LocalStor
   let settling: Promise<void> | undefined;
 
   const settleInBackground = (): void => {
-    const changes = log.changes();
+    const changes = [...log.changes()];
     const last = log.last;
     log.turn();
     settling = settle(changes, last)

@@ -14,6 +14,8 @@ export const partHeader = 'x-shoal-part';
 export const repairHeader = 'x-shoal-repair';
 /** Of a PUT: `ssd` or `hdd`. A host that does not know it ignores it. */
 export const classHeader = 'x-shoal-class';
+/** Of a PUT: the share of the reserve that it may reach, up to 1. A host that does not know it keeps all of its reserve. */
+export const reserveHeader = 'x-shoal-reserve';
 
 const Id = Type.Unsafe<ChunkId>(Type.String({ pattern: '^[0-9a-f]{64}$' }));
 const Ids = Type.Array(Id, { maxItems: 1024 });

@@ -133,6 +133,7 @@ const VitalsShape = Type.Object({
   atMs: Type.Number(),
   storageUsedBytes: Type.Number(),
   storageFreeBytes: Type.Number(),
+  isRecordDiskFull: Type.Optional(Type.Boolean()),
   memoryTotalMiB: Type.Number(),
   memoryClaimedMiB: Type.Number(),
   vcpusTotal: Type.Number(),
@@ -166,15 +167,23 @@ export const packVitals = ({ incarnation, sequence, vitals }: VitalsRecord): rea
   incarnation,
   sequence,
   ...vitalsFields.map((field) => vitals[field]),
-  ...(vitals.drivers ? [vitals.drivers] : []),
+  ...(vitals.isRecordDiskFull ? [vitals.drivers ?? null, true] : vitals.drivers ? [vitals.drivers] : []),
 ];
 /** A record in shape; what is in it has yet to be checked. A newer agent may append fields. */
 export const unpackVitals = (body: unknown): unknown => {
   if (!Array.isArray(body)) return refuse('the load of a host', body);
   const [incarnation, sequence, ...values] = body;
   const vitals = Object.fromEntries(vitalsFields.map((field, at) => [field, values[at]]));
-  const drivers = values[vitalsFields.length];
-  return { incarnation, sequence, vitals: drivers ? { ...vitals, drivers } : vitals };
+  const [drivers, isRecordDiskFull] = values.slice(vitalsFields.length);
+  return {
+    incarnation,
+    sequence,
+    vitals: {
+      ...vitals,
+      ...(drivers && { drivers }),
+      ...(isRecordDiskFull === true && { isRecordDiskFull }),
+    },
+  };
 };
 
 export const CardRecord = Type.Object({

@@ -12,7 +12,7 @@ const { chance, log } = systemRuntime({ level: 'error', destination: { write: ()
 mountTest(
   'spare room: it is given up on a full disk alone, and taken again where there is plenty',
   async (t) => {
-    await using disk = await diskOf(48);
+    await using disk = await diskOf(64);
     const path = join(disk.path, 'spare-room');
     let later = (): void => {};
     const timers = {
@@ -22,7 +22,7 @@ mountTest(
         return () => {};
       },
     };
-    const room = openSpareRoom({ chance, log, timers }, disk.path, 2 * spareRoomBytes);
+    const room = openSpareRoom({ chance, log, timers }, disk.path, spareRoomBytes);
     room.keep();
     const isWhole = () => existsSync(path) && statSync(path).size === spareRoomBytes;
     await until('it is kept', isWhole);
@@ -31,6 +31,11 @@ mountTest(
 
     await disk.fill();
     await t.throwsAsync(writeFile(join(disk.path, 'agent.lock'), 'x'), { code: 'ENOSPC' });
+    for (let step = 0; step < 5; step++) {
+      later();
+      await disk.fill();
+    }
+    t.is(statSync(path).size, spareRoomBytes / 2, 'a running agent frees half');
     room.give();
     await writeFile(join(disk.path, 'agent.lock'), 'x');
     later();

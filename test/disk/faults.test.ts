@@ -207,6 +207,37 @@ test('full: writes are refused and health says why, reads go on, and writes resu
   t.deepEqual(states, ['full', 'serving']);
 });
 
+test('full: a disk with writes in its log opens from the reserve, and takes no more of it', async (t) => {
+  const bytes = randomBytes(MiB);
+  await using rig = await startWritten(Buffer.alloc(0));
+  rig.faults.isFull = true;
+  await rig.device.write(0, bytes);
+  await rig.device.flush();
+  await untilState(rig.host, 'full');
+  rig.faults.isKnownFull = true;
+  const device = await rig.hosts[1].attach('d', 2);
+  t.true(await holds(device, bytes));
+  await t.throwsAsync(device.write(0, bytes), { code: 'DISK_FULL' });
+});
+
+test('full: a trim frees space behind a stuck log, and lets no new writes into the reserve', async (t) => {
+  const bytes = randomBytes(MiB);
+  await using rig = await startWritten(bytes, 1);
+  await compact(rig);
+  rig.faults.isFull = true;
+  const last = randomBytes(4 * KiB);
+  await rig.device.write(2 * MiB, last);
+  await untilState(rig.host, 'full');
+  const { version } = await rig.record('d');
+  await rig.device.trim(512, MiB);
+  await rig.device.flush();
+  await until('the log is compacted', async () => (await rig.record('d')).version > version);
+  await t.throwsAsync(rig.device.write(0, bytes), { code: 'DISK_FULL' });
+  await until('the space is back', async () => (await rig.storedBytes()) < 128 * KiB, 60_000);
+  t.true(await holds(rig.device, bytes.fill(0, 4 * KiB)));
+  t.true(await holds(rig.device, last, 2 * MiB));
+});
+
 test('large disks: opening reads nothing, and a read loads one path of the block map', async (t) => {
   await using rig = await startRig(1);
   const [host] = rig.hosts;

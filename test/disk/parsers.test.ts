@@ -82,6 +82,7 @@ const converse = async (random, input) => {
     sizeBytes: async () => diskBytes,
     read: async (offset, length) => Buffer.from(range(offset, length)),
     write: async (offset, bytes) => range(offset, bytes.length).set(bytes),
+    trim: async (offset, length) => void range(offset, length).fill(0),
     zero: async (offset, length) => void range(offset, length).fill(0),
     flush: async () => void calls.push('flush'),
     allocation: async (offset, length) => [{ length: range(offset, length).length, isHole: false }],

@@ -54,7 +54,7 @@ export const startRig = async (count = 3, settings = {}, chunkSettings = {}) => 
   const ids = cluster.hosts.map(({ id }) => id);
   const handlers = new Map();
   const down = new Set();
-  const faults = { isFull: false, isEncrypted: false, leaving: new Set(), chunkReads: 0 };
+  const faults = { isFull: false, isKnownFull: false, isEncrypted: false, leaving: new Set(), chunkReads: 0 };
 
   const startHost = async ({ id: self, directory, chunks }, index) => {
     const keyValue = memoryKeyValue();
@@ -104,7 +104,7 @@ export const startRig = async (count = 3, settings = {}, chunkSettings = {}) => 
             ...chunks.single,
             readPart: counted(chunks.single.readPart),
             put: (...args) =>
-              faults.isFull
+              faults.isFull && !args[1].reserveShare
                 ? Promise.reject(new ShoalError('DISK_FULL', 'full'))
                 : chunks.single.put(...args),
           },
@@ -114,6 +114,7 @@ export const startRig = async (count = 3, settings = {}, chunkSettings = {}) => 
             isReachable,
             isLeaving: (other) => faults.leaving.has(other),
             isRemoved: () => false,
+            areFull: () => faults.isKnownFull,
             leads: () => ids.find((other) => !down.has(other)) === self,
             placement: () => ({
               others: ids.filter(

@@ -19,6 +19,7 @@ export type PutAs = (
   signal?: AbortSignal,
   diskClass?: DiskClass,
   enter?: EnterDirectory,
+  reserveShare?: number,
 ) => Promise<void>;
 
 export interface Placer {
@@ -61,17 +62,17 @@ export const placer = ({
       });
   };
 
-  const putByClass: PutAs = async (id, bytes, signal, asked, enter) => {
+  const putByClass: PutAs = async (id, bytes, signal, asked, enter, reserveShare) => {
     const diskClass = asked ?? (await ask(id)) ?? 'hdd';
     const own = classes.withRoom(diskClass);
     const paths = own.length > 0 ? own : classes.withRoom(otherClass(diskClass));
-    await files.put(id, bytes, signal, (path) => paths.includes(path), enter);
+    await files.put(id, bytes, signal, (path) => paths.includes(path), enter, reserveShare);
     if (diskClass === 'ssd' && destination(id) === 'ssd') await move(id, 'ssd');
   };
-  const putAs: PutAs = (id, bytes, signal, diskClass, enter) =>
+  const putAs: PutAs = (id, bytes, signal, diskClass, enter, reserveShare) =>
     classes.isMixed()
-      ? putByClass(id, bytes, signal, diskClass, enter)
-      : files.put(id, bytes, signal, undefined, enter);
+      ? putByClass(id, bytes, signal, diskClass, enter, reserveShare)
+      : files.put(id, bytes, signal, undefined, enter, reserveShare);
 
   return {
     files: {

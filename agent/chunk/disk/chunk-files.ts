@@ -124,6 +124,7 @@ export const openChunkFiles = async (
     homes: readonly Home[],
     signal?: AbortSignal,
     enter?: EnterDirectory,
+    reserveShare?: number,
   ): Promise<void> => {
     let failure: unknown;
     for (const home of homes) {
@@ -133,7 +134,7 @@ export const openChunkFiles = async (
       let leave: (() => void) | undefined;
       try {
         if (enter) leave = await enter(home.directory.path);
-        await home.directory.take(id, bytes.length);
+        await home.directory.take(id, bytes.length, reserveShare);
         await copies.write(id, bytes, home);
         recentlyGood.set(id, true);
         return;
@@ -173,12 +174,19 @@ export const openChunkFiles = async (
   };
 
   return {
-    put: (id, bytes, signal, prefer, enter) =>
+    put: (id, bytes, signal, prefer, enter, reserveShare) =>
       locks.run(
         id,
         async () => {
           if (!(await isGoodLocked(id)))
-            await writeLocked(id, bytes, directoryOrder(copies.homes, chance, prefer), signal, enter);
+            await writeLocked(
+              id,
+              bytes,
+              directoryOrder(copies.homes, chance, prefer),
+              signal,
+              enter,
+              reserveShare,
+            );
           for (const listener of putListeners) listener(id);
         },
         signal,

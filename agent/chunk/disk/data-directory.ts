@@ -38,8 +38,8 @@ export interface DataDirectory {
   freeBytes(): Promise<number>;
   /** The same, as it was last measured. */
   readonly lastFreeBytes: number;
-  /** Books space for a write. Throws DISK_FULL. */
-  take(id: ChunkId, bytes: number): Promise<void>;
+  /** Books space for a write, which may reach that share of the reserve. Throws DISK_FULL. */
+  take(id: ChunkId, bytes: number, reserveShare?: number): Promise<void>;
 }
 
 export interface DataDirectorySettings {
@@ -142,8 +142,9 @@ export const openDataDirectory = async (
     get lastFreeBytes() {
       return space.freeBytes;
     },
-    async take(id, bytes) {
-      if (bytes > (await disk.writing(`chunk ${id}`, freeBytes)))
+    async take(id, bytes, reserveShare = 0) {
+      await disk.writing(`chunk ${id}`, freeBytes);
+      if (retired || bytes > space.freeBytes + reserveShare * settings.reserveBytes)
         throw new ShoalError(
           'DISK_FULL',
           `Cannot store chunk ${id}: ${JSON.stringify(root)} has no space for ${bytes} bytes above its reserve of ${reservedBytes()}`,

@@ -20,6 +20,7 @@ export interface ChunkFiles {
     signal?: AbortSignal,
     prefer?: (directory: string) => boolean,
     enter?: EnterDirectory,
+    reserveShare?: number,
   ): Promise<void>;
   /**
    * Verified; undefined when it is not here. A damaged copy goes to quarantine and DAMAGED is thrown. With `buffers` the bytes

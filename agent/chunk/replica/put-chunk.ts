@@ -54,12 +54,14 @@ export type PutChunk = (
   wantsEveryCopy?: boolean,
   /** Without it, owners that have both classes ask the references. */
   diskClass?: DiskClass,
+  reserveShare?: number,
 ) => Promise<void>;
 
 interface Wanted {
   readonly id: ChunkId;
   readonly bytes: Uint8Array;
   readonly diskClass: DiskClass | undefined;
+  readonly reserveShare: number;
   readonly reference: { readonly referred: Promise<void>; readonly stands: boolean };
   /** Others may well have it. */
   readonly isKnown: Promise<boolean>;
@@ -106,13 +108,13 @@ export const putChunk = ({
   };
 
   const send = async (host: HostId, wanted: Wanted, signal: AbortSignal): Promise<void> => {
-    const { id, bytes, diskClass, reference } = wanted;
+    const { id, bytes, diskClass, reserveShare, reference } = wanted;
     for (let attempt = 0; ; attempt++)
       try {
         const isThere = attempt === 0 && (await isTaken(host, wanted, signal));
         const isAfter = reference.stands;
-        if (host === ring.self) await putAs(id, bytes, signal, diskClass);
-        else if (!isThere) await transfer.send(host, id, bytes, signal, diskClass);
+        if (host === ring.self) await putAs(id, bytes, signal, diskClass, undefined, reserveShare);
+        else if (!isThere) await transfer.send(host, id, bytes, signal, diskClass, reserveShare);
         if (isAfter && !isThere) return;
         await reference.referred;
         if (await keep(host, id, signal)) return;
@@ -124,7 +126,16 @@ export const putChunk = ({
       }
   };
 
-  return (id, bytes, signal, referred, released, wantsEveryCopy = false, diskClass = undefined) => {
+  return (
+    id,
+    bytes,
+    signal,
+    referred,
+    released,
+    wantsEveryCopy = false,
+    diskClass = undefined,
+    reserveShare = 0,
+  ) => {
     const reference = { referred, stands: false };
     referred.then(
       () => {
@@ -176,7 +187,7 @@ export const putChunk = ({
       shares.set(host, share);
       acknowledged.delete(host);
       const stop = new AbortController();
-      const ended = send(host, { id, bytes, diskClass, reference, isKnown }, stop.signal).then(
+      const ended = send(host, { id, bytes, diskClass, reserveShare, reference, isKnown }, stop.signal).then(
         () => void (shares.get(host) === share && acknowledged.add(host)),
         (thrown: unknown) => {
           failed.set(host, thrown);
@@ -246,6 +257,6 @@ const refusal = (
   return new ShoalError(
     'QUORUM_MISSED',
     `Cannot store chunk ${id}: ${got} of ${set?.owners.length ?? 0} replicas have it, but ${set?.quorum ?? 1} are needed`,
-    { details: { got, need: set?.quorum ?? 1 }, cause: causes[0] },
+    { details: { got, need: set?.quorum ?? 1, ...(full ? { hasFullOwner: true } : {}) }, cause: causes[0] },
   );
 };

@@ -2,7 +2,13 @@
 
 import { ShoalError } from '../../../proto/error.ts';
 import type { ChunkId, HostId } from '../../../proto/ids.ts';
-import { classHeader, layoutHeader, partHeader, repairHeader } from '../../../proto/message/chunk.ts';
+import {
+  classHeader,
+  layoutHeader,
+  partHeader,
+  repairHeader,
+  reserveHeader,
+} from '../../../proto/message/chunk.ts';
 import { type DiskClass, diskClassNamed } from '../../../proto/policy.ts';
 import { copyBytes } from '../../base/bytes.ts';
 import { isWorthAThread, offloadBytesMin } from '../../base/thread/pool.ts';
@@ -60,7 +66,14 @@ export type Purpose = 'read' | 'repair';
 
 export interface Transfer {
   /** On the other host's disk when it resolves. Throws what `Bulk.request` and the other's `ChunkFiles.put` throw. */
-  send(to: HostId, id: ChunkId, bytes: Uint8Array, signal: AbortSignal, diskClass?: DiskClass): Promise<void>;
+  send(
+    to: HostId,
+    id: ChunkId,
+    bytes: Uint8Array,
+    signal: AbortSignal,
+    diskClass?: DiskClass,
+    reserveShare?: number,
+  ): Promise<void>;
   /**
    * Verified. Throws NOT_FOUND or DAMAGED when that host has no good copy, STALE_LAYOUT when that means nothing for this
    * host may have asked the wrong one, and what `Bulk.request` throws.
@@ -95,9 +108,13 @@ export const transfer = ({
   readonly buffers?: BufferPool;
   readonly shelf?: Shelf;
 }): Transfer => ({
-  async send(to, id, bytes, signal, diskClass) {
+  async send(to, id, bytes, signal, diskClass, reserveShare) {
     const { body } = await bulk.request(to, 'PUT', `${shelf.name}/${id}`, {
-      headers: { [layoutHeader]: String(ring.newest), ...(diskClass && { [classHeader]: diskClass }) },
+      headers: {
+        [layoutHeader]: String(ring.newest),
+        ...(diskClass && { [classHeader]: diskClass }),
+        ...(reserveShare ? { [reserveHeader]: String(reserveShare) } : {}),
+      },
       body: bytes,
       signal,
       timeoutMs: putTimeoutMs,
@@ -249,12 +266,15 @@ export const serveTransfer = ({
     if (request.method === 'PUT') {
       ring.checkVersion(request.from, parseVersion(request.headers[layoutHeader]));
       const diskClass = diskClassNamed(request.headers[classHeader]);
+      const reserveShare = Math.min(1, Math.max(0, Number(request.headers[reserveHeader]) || 0));
       // A body is read only when it has a place: until then it waits in its socket, not in memory.
       await places.run(async () => {
         const buffer = buffers.take(chunkBytesMax);
         try {
           await pace.foreground(
-            receive(shelf, id, request.body, buffer).then((bytes) => putAs(id, bytes, undefined, diskClass)),
+            receive(shelf, id, request.body, buffer).then((bytes) =>
+              putAs(id, bytes, undefined, diskClass, undefined, reserveShare),
+            ),
           );
         } finally {
           buffers.give(buffer);

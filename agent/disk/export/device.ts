@@ -1,6 +1,6 @@
 /** A disk as NBD clients see it: any byte range, on top of whole blocks. */
 
-import { ShoalError } from '../../../proto/error.ts';
+import { hasCode, ShoalError } from '../../../proto/error.ts';
 import { takeBuffer } from '../buffers.ts';
 import type { Allocation, Device } from '../nbd/port.ts';
 import { blockBytes } from '../port.ts';
@@ -42,12 +42,13 @@ export const openDevice = (source: DeviceSource): Device => {
   const isInside = (offset: number, length: number): boolean => offset + length <= source.sizeBytes();
   /** `apply` runs without a pause after the check for room, and says whether it wrote. */
   const change = async (
+    kind: 'write' | 'zero',
     block: number,
     count: number,
     apply: (writer: DiskWriter) => boolean,
   ): Promise<boolean> => {
     const writer = source.writer() ?? (await source.ready());
-    for (let room = writer.room(); room; room = writer.room()) await waitFor(room);
+    for (let room = writer.room(kind); room; room = writer.room(kind)) await waitFor(room);
     try {
       return apply(writer);
     } finally {
@@ -65,7 +66,7 @@ export const openDevice = (source: DeviceSource): Device => {
         await waitFor(writer.read(block, whole));
         whole.set(bytes, offset % blockBytes);
         if (patch.isStale) continue;
-        isWritten = await change(block, 1, () => {
+        isWritten = await change('write', block, 1, () => {
           if (!patch.isStale) writer.write(block, whole);
           return !patch.isStale;
         });
@@ -83,7 +84,7 @@ export const openDevice = (source: DeviceSource): Device => {
     const [block, count] = [from / blockBytes, (to - from) / blockBytes];
     if (offset < from) await writePart(offset, part(offset, from));
     if (count > 0)
-      await change(block, count, (writer) => {
+      await change(bytes ? 'write' : 'zero', block, count, (writer) => {
         if (bytes) writer.write(block, part(from, to));
         else writer.zero(block, count);
         return true;
@@ -95,6 +96,12 @@ export const openDevice = (source: DeviceSource): Device => {
     sizeBytes: source.freshSizeBytes,
     write: (offset, bytes) => write(offset, bytes.length, bytes),
     zero: (offset, length) => write(offset, length),
+    trim: (offset, length) =>
+      write(offset, length).catch((error: unknown) => {
+        const { from, to } = boundsOf(offset, length);
+        if (!hasCode(error, 'DISK_FULL') || to - from === length) throw error;
+        return write(from, to - from);
+      }),
     async read(offset, length) {
       if (!isInside(offset, length)) await checkRange(offset, length);
       const skip = offset % blockBytes;

@@ -13,6 +13,7 @@ import type { MapEditor } from '../map/map-editor.ts';
 import type { EngineParts } from '../parts.ts';
 import { withFilledPoints } from '../point/entries.ts';
 import { type DiskRecord, nextVersion, type Root, segmentName } from '../record.ts';
+import { reserveShares, shareFor, withReserve } from '../reserve.ts';
 import { canWaitOut, retry } from '../retry.ts';
 import { fenced } from '../takeover.ts';
 import { openBacklog } from './backlog.ts';
@@ -40,13 +41,19 @@ export interface LiveLog {
   /** Resolves when the root holds all writes so far. `always` also replaces an empty segment. `check` may throw to end the wait. */
   checkpoint(always?: boolean, check?: () => void): Promise<void>;
   /** Changes the root without changing what the disk holds. */
-  rewrite(work: (editor: MapEditor) => Promise<void>): Promise<void>;
+  rewrite(work: (editor: MapEditor) => Promise<void>, reserveShare?: number): Promise<void>;
+  /** A trim is about to be appended. The log up to it may be compacted into the reserve, and is soon if `isUrgent`. */
+  noteTrim(isUrgent: boolean): void;
+  hasTrim(): boolean;
+  /** Compaction is using the reserve, or did so too recently for the hosts' vitals to show it. */
+  isOnReserve(): boolean;
 }
 
 /** One edit of the root, and the restore point that is its result. */
 interface Step {
   work(editor: MapEditor): Promise<void>;
   readonly cut?: string | undefined;
+  readonly reserveShare: number;
 }
 
 const tickMs = 1_000;
@@ -72,6 +79,8 @@ export const openLiveLog = (
   /** Points of a compaction that failed later. Storing them again at each attempt would leave packs that no sweep may take. */
   let built = { version: taken.version, points: new Map<string, Root>() };
   let toClose: SegmentWriter | undefined;
+  let lastTrimmed: SegmentWriter | undefined;
+  let onReserveUntilMs = Number.NEGATIVE_INFINITY;
   let waiting: PromiseWithResolvers<void> | undefined;
 
   const active = (): SegmentWriter => segments.at(-1) ?? assert.fail('a log has a segment');
@@ -125,11 +134,21 @@ export const openLiveLog = (
     naps.compact.wake();
   };
 
+  const edit = (disk: DiskRecord, { work, reserveShare }: Step): Promise<Root> =>
+    withReserve(reserveShare, (share) => {
+      const edited = parts.store.edit(disk, signal, work, share);
+      if (share < reserveShares.backlog) return edited;
+      onReserveUntilMs = Number.POSITIVE_INFINITY;
+      return edited.finally(() => {
+        onReserveUntilMs = nowMs() + 2 * settings.refreshEveryMs;
+      });
+    });
   const build = async (base: DiskRecord, steps: readonly Step[]): Promise<Root> => {
     if (built.version !== base.version) built = { version: base.version, points: new Map() };
     let { root } = base;
-    for (const { work, cut } of steps) {
-      root = built.points.get(cut ?? '') ?? (await parts.store.edit({ ...base, root }, signal, work));
+    for (const step of steps) {
+      const { cut } = step;
+      root = built.points.get(cut ?? '') ?? (await edit({ ...base, root }, step));
       if (cut) built.points.set(cut, root);
     }
     return root;
@@ -153,6 +172,7 @@ export const openLiveLog = (
       latest = committed;
       if (!drained) return;
       segments.shift();
+      if (drained === lastTrimmed) lastTrimmed = undefined;
       weigh();
       drained.replicator.close();
       dropCopies(parts, drained.segment.copies);
@@ -168,7 +188,11 @@ export const openLiveLog = (
       }
     };
     return commit(
-      oldest.stages().map(({ overlay, cut }) => ({ cut, work: (editor) => overlay.applyTo(editor, read) })),
+      oldest.stages().map(({ overlay, cut }) => ({
+        cut,
+        reserveShare: lastTrimmed ? shareFor(overlay) : reserveShares.none,
+        work: (editor) => overlay.applyTo(editor, read),
+      })),
       oldest,
     );
   };
@@ -220,7 +244,13 @@ export const openLiveLog = (
     committed: () => committed,
     latest: () => latest,
     problem: () => problems.compact ?? problems.roll,
-    rewrite: (work) => commit([{ work }]),
+    rewrite: (work, reserveShare = reserveShares.none) => commit([{ work, reserveShare }]),
+    noteTrim(isUrgent) {
+      lastTrimmed = active();
+      if (isUrgent) toClose = lastTrimmed;
+    },
+    hasTrim: () => lastTrimmed !== undefined,
+    isOnReserve: () => nowMs() < onReserveUntilMs,
     isBacklogged: backlog.mustWait,
     appended() {
       firstWriteMs ??= nowMs();

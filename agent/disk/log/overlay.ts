@@ -12,6 +12,7 @@ export interface Overlay extends LogVisitor {
   /** Null: zeros. Undefined: the segment does not change this block. */
   find(block: number): Logged | null | undefined;
   hasData(leaf: number): boolean;
+  hasOnlyZeros(): boolean;
   applyTo(editor: MapEditor, read: ReadLogged): Promise<void>;
   copy(): Overlay;
 }
@@ -67,6 +68,7 @@ export const openOverlay = (): Overlay => {
       return (zeros[zerosAfter(block)]?.start ?? Number.POSITIVE_INFINITY) <= block ? null : undefined;
     },
     hasData: (leaf) => leaves.has(leaf),
+    hasOnlyZeros: () => blocks.size === 0,
     copy() {
       const copy = openOverlay();
       for (const { start, end } of zeros) copy.zero(start, end - start);

@@ -6,6 +6,7 @@
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import { checksumSeed } from '../cipher.ts';
 import { logCallMs, logMessageBytesMax, tornTailWaitMs, unreachableCallMs } from '../limits.ts';
+import type { MapEditor } from '../map/map-editor.ts';
 import type { Parts } from '../parts.ts';
 import { blockBytes } from '../port.ts';
 import {
@@ -16,6 +17,7 @@ import {
   type Segment,
   segmentName,
 } from '../record.ts';
+import { shareFor, withReserve } from '../reserve.ts';
 import { scanLog } from './format.ts';
 import { type Overlay, openOverlay } from './overlay.ts';
 import { dropCopies } from './placement.ts';
@@ -147,7 +149,9 @@ export const recoverLog = async (
 ): Promise<DiskRecord> => {
   if (record.segments.length === 0) return record;
   const { store, cipher, records, runtime } = parts;
+  let base = record;
   let { root } = record;
+  let hasUsedReserve = false;
   let isBeyondRepair = false;
   for (const sealed of await Promise.all(record.segments.map((segment) => seal(parts, segment)))) {
     const { segment } = sealed;
@@ -159,19 +163,29 @@ export const recoverLog = async (
           ? new ShoalError('BUSY', `Cannot read the log of disk ${record.id} yet`)
           : new ShoalError('GONE', `The log of disk ${record.id} on this host is damaged or missing`);
       isBeyondRepair = !isClosed && sealed.copies.length < sealsNeeded(segment);
-      root = await store.edit({ ...record, root }, signal, (editor) =>
+      const apply = (editor: MapEditor): Promise<void> =>
         overlay.applyTo(editor, (run) => {
           const at = run[0]?.position ?? 0;
           return cipher.apply(segment, at / 16, bytes.subarray(at, at + run.length * blockBytes));
-        }),
-      );
+        });
+      root = await withReserve(shareFor(overlay), (share) => {
+        hasUsedReserve ||= share > 0;
+        return store.edit({ ...base, root }, signal, apply, share);
+      });
       return isClosed;
     }, signal);
     // A flush in a later segment would have made this one's end record durable.
     if (!isClosed) break;
+    if (!hasUsedReserve) continue;
+    // The reserve may be smaller than the log, so each segment gives its own space back before the next is stored.
+    base = await records.change(record.id, (current) => {
+      const same = requireVersion(base, current);
+      return nextVersion(same, { root, segments: same.segments.slice(1) });
+    });
+    dropCopies(parts, segment.copies);
   }
   const recovered = await records.change(record.id, (current) =>
-    nextVersion(requireVersion(record, current), { root, segments: [] }),
+    nextVersion(requireVersion(base, current), { root, segments: [] }),
   );
   if (isBeyondRepair)
     runtime.log.error('too many copies of a log are lost, so its last writes may be', { disk: record.id });

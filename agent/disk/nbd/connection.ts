@@ -107,7 +107,8 @@ const perform = async (
     return [reply];
   }
   if (payload) await device.write(offset, payload);
-  else if (command === commands.trim || command === commands.writeZeroes) await device.zero(offset, length);
+  else if (command === commands.trim) await device.trim(offset, length);
+  else if (command === commands.writeZeroes) await device.zero(offset, length);
   else if (command !== commands.flush) throw protocolError(`the unsupported command ${command}`);
   if (command === commands.flush || flags & commandFlags.fua) await device.flush();
   return [simpleReply(request, 0)];

@@ -14,6 +14,8 @@ export interface Device {
   read(offset: number, length: number): Promise<Uint8Array>;
   write(offset: number, bytes: Uint8Array): Promise<void>;
   zero(offset: number, length: number): Promise<void>;
+  /** As `zero`, but on a full cluster it leaves partial blocks as they are, because changing them takes space. */
+  trim(offset: number, length: number): Promise<void>;
   /** Makes every write durable that was acknowledged before, on any connection. */
   flush(): Promise<void>;
   /** From `offset` on. It may cover less than `length`. */

@@ -40,6 +40,7 @@ export const writePacks = async <T>(
   disk: Pick<DiskRecord, 'id' | 'uid' | 'projectId' | 'version' | 'diskClass'>,
   signal: AbortSignal,
   fill: (writer: PackWriter) => Promise<T>,
+  reserveShare = 0,
 ): Promise<T> => {
   const items: Item[] = [];
   const storing: Promise<void>[] = [];
@@ -54,7 +55,12 @@ export const writePacks = async <T>(
     ref.id = drawPackId(bytes, inventory.isWellPlaced);
     const item = { id: ref.id, length: bytes.length, version: disk.version };
     items.push(item);
-    const stored = inventory.store(disk, item, { bytes, signal, released: () => giveBuffer(bytes) });
+    const stored = inventory.store(disk, item, {
+      bytes,
+      signal,
+      reserveShare,
+      released: () => giveBuffer(bytes),
+    });
     // The failure is reported when its turn comes.
     stored.catch(() => {});
     storing.push(stored);

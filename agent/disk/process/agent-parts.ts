@@ -46,14 +46,14 @@ export const borrowInventory = (
   view: () => View,
 ): Inventory => ({
   isWellPlaced: (id) => isWellPlaced(view().chunkPlacement, id),
-  async store({ id, uid, diskClass }, item, { bytes, signal, released }) {
+  async store({ id, uid, diskClass }, item, { bytes, signal, released, reserveShare = 0 }) {
     const name = `${slot}.${toHex(runtime.chance.bytes(12))}.pack`;
     try {
       await spool.put(name, bytes);
       released();
       await agent.call(
         'storePack',
-        { disk: { id, uid, ...(diskClass && { diskClass }) }, item, name },
+        { disk: { id, uid, ...(diskClass && { diskClass }) }, item, name, reserveShare },
         signal,
       );
     } finally {

@@ -63,7 +63,12 @@ export interface AgentMethods {
     readonly now: Encoded;
   };
   /** The bytes are in the spool under `name`. */
-  storePack(_: { readonly disk: Owner; readonly item: Item; readonly name: string }): void;
+  storePack(_: {
+    readonly disk: Owner;
+    readonly item: Item;
+    readonly name: string;
+    readonly reserveShare?: number;
+  }): void;
   shareChunk(_: { readonly disk: Owner; readonly item: Item }): void;
   releaseChunk(_: { readonly disk: Owner; readonly item: Item }): void;
   /** A page of the inventory. Pass its cursor to get the next. */

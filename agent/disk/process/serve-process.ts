@@ -53,8 +53,8 @@ export const serveProcess = (
       hooks.pushView();
       return { isSwapped, now: recordCodec.encode(record) };
     },
-    storePack: async ({ disk, item, name }, signal) =>
-      inventory.store(disk, item, { ...(await spool.read(name, item.length)), signal }),
+    storePack: async ({ disk, item, name, reserveShare }, signal) =>
+      inventory.store(disk, item, { ...(await spool.read(name, item.length)), signal, reserveShare }),
     shareChunk: ({ disk, item }) => inventory.share(disk, item),
     releaseChunk: ({ disk, item }) => inventory.release(disk, item),
     async listChunks({ disk, cursor }) {

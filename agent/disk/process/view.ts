@@ -8,6 +8,7 @@ export interface View {
   readonly roster: readonly HostId[];
   readonly unreachable: readonly HostId[];
   readonly leaving: readonly HostId[];
+  readonly areFull: boolean;
   /** Of the disks that the process exports. */
   readonly placements: readonly (readonly [string, ReturnType<Hosts['placement']>])[];
   readonly chunkPlacement: ChunkPlacement;
@@ -26,6 +27,7 @@ export const viewOf = (
     roster,
     unreachable: roster.filter((host) => !hosts.isReachable(host)),
     leaving: roster.filter(hosts.isLeaving),
+    areFull: hosts.areFull(),
     placements: Array.from(diskIds, (id) => [id, hosts.placement(id)]),
     ...rest,
   };
@@ -39,6 +41,7 @@ export const hostsOf = (view: () => View): Hosts => {
   return {
     self: view().self,
     isRemoved,
+    areFull: () => view().areFull,
     all: () => view().roster,
     isReachable: (host) => !isRemoved(host) && !view().unreachable.includes(host),
     isLeaving: (host) => isRemoved(host) || view().leaving.includes(host),

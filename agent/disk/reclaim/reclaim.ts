@@ -11,6 +11,7 @@ import type { Item } from '../pack/inventory.ts';
 import type { Parts } from '../parts.ts';
 import { isCounted } from '../point/entries.ts';
 import { type DiskRecord, type Loan, nextVersion, requireVersion } from '../record.ts';
+import { reserveShares, withReserve } from '../reserve.ts';
 import type { DiskWriter } from '../writer.ts';
 import {
   type Cleaning,
@@ -107,7 +108,11 @@ const cleanIdle = async (parts: Parts, seen: DiskRecord, rounds: readonly Cleani
   let record = seen;
   for (const round of rounds) {
     const base = record;
-    const root = await parts.compactions.run(() => store.edit(base, stopping, relocate(round)), stopping);
+    const root = await parts.compactions.run(
+      () =>
+        withReserve(reserveShares.cleaning, (share) => store.edit(base, stopping, relocate(round), share)),
+      stopping,
+    );
     record = await records.change(base.id, (now) => nextVersion(requireVersion(base, now), { root }));
   }
 };
@@ -185,7 +190,9 @@ export const reclaim = async (parts: Parts, id: string, written: Written | undef
     await finish(parts, record);
     return result;
   }
-  if (log) for (const round of rounds.slice(0, roundsMax)) await log.rewrite(relocate(round));
+  if (log)
+    for (const round of rounds.slice(0, roundsMax))
+      await log.rewrite(relocate(round), reserveShares.cleaning);
   else await cleanIdle(parts, record, rounds.slice(0, roundsMax));
   // What cleaning itself leaves behind waits for the next change, or two small packs could take turns for ever.
   const second = await markAndSweep();

@@ -8,6 +8,7 @@ import { isExpired } from '../object-row.ts';
 import type { Place } from '../place.ts';
 import { deleteArchived } from '../version/archive.ts';
 import type { Check } from '../write/object-turn.ts';
+import { requireMarkerRoom } from '../write/room.ts';
 import { checkKey } from './address.ts';
 import { record, type S3Ask, type S3Context } from './ask.ts';
 import { xmlAnswer } from './bucket.ts';
@@ -64,6 +65,7 @@ const deleteIf = async (
       check(await objects.findVersion(place, versionId));
       return await objects.deleteVersion(place, versionId, { promotes: true, bypasses });
     }
+    if (versions) await requireMarkerRoom(context, place);
     if (!place.isGuarded) await containers.guard(bucket.project, bucket.name, place.id);
     const guarded: Place = { ...place, isGuarded: true };
     if (versions) return { versionId: await objects.hide(guarded, check), isMarker: true };
@@ -92,6 +94,7 @@ const deleteKey = async (
   try {
     if (versionId !== undefined)
       return await context.objects.deleteVersion(place, versionId, { promotes: true, bypasses });
+    if (versions || archive?.mode === 'history') await requireMarkerRoom(context, place);
     if (versions) return { versionId: await context.objects.hide(place), isMarker: true };
     if (archive) await deleteArchived(context, place, archive, signal);
     else await context.objects.delete(place);

@@ -13,6 +13,7 @@ import type { Exchange, Work } from '../../http/exchange.ts';
 import type { Frontend } from '../../http/frontend.ts';
 import { type Listener, openListener } from '../../http/listener.ts';
 import type { ApiAnswer } from '../../http/port.ts';
+import { requireRecordRoom } from '../../membership/storage-room.ts';
 import type { AccessLog } from '../access-log/open-access-log.ts';
 import { openBucketNames } from '../container/bucket-names.ts';
 import type { Context } from '../context.ts';
@@ -21,7 +22,7 @@ import type { S3Ask, S3Context } from './ask.ts';
 import { findBucket } from './bucket-access.ts';
 import { callerOf } from './caller.ts';
 import { preflight, withCors } from './cors.ts';
-import { callOf } from './operations.ts';
+import { callOf, subresourceOf } from './operations.ts';
 import { openRefusals } from './refusals.ts';
 import { openRequestLog } from './request-log.ts';
 import { s3Error, s3Errors, unreadableAnswer } from './s3-error.ts';
@@ -44,7 +45,13 @@ export interface S3Settings {
   readonly domains: readonly string[];
 }
 
+/** The calls by PUT or POST that delete, or clear the way for it. */
+const deletingQueries = ['delete', 'lifecycle', 'versioning', 'legal-hold', 'retention'];
+const addsRecords = ({ method, query }: S3Ask): boolean =>
+  (method === 'PUT' || method === 'POST') && !deletingQueries.includes(subresourceOf(query));
+
 const serve = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
+  if (addsRecords(ask)) requireRecordRoom(context.members);
   try {
     return await callOf(ask)(context, ask);
   } catch (cause) {

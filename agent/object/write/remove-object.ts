@@ -10,6 +10,7 @@ import type { Place } from '../place.ts';
 import { deleteArchived } from '../version/archive.ts';
 import { checkVersioned, nullVersion } from '../version/versions.ts';
 import type { Check } from './object-turn.ts';
+import { requireMarkerRoom } from './room.ts';
 
 /**
  * Throws NOT_FOUND, FORBIDDEN, NOT_AUTHENTICATED, PRECONDITION_FAILED.
@@ -41,6 +42,7 @@ export const removeObject = async (
   }
   if (id === nullVersion) return removeNull(context, place);
   if (id !== undefined) return context.objects.delete(place, id);
+  if (place.versions || container.archive?.mode === 'history') await requireMarkerRoom(context, place);
   if (container.archive) await deleteArchived(context, place, container.archive, signal);
   else if (place.versions === 'enabled') return markDeleted(context, place);
   else await context.objects.delete(place);

@@ -5,13 +5,14 @@
 import { mapLimit } from '../../base/map-limit.ts';
 import { chunkBytesMax } from '../../chunk/limits.ts';
 import type { EndReservation, ReadQuota } from '../../flow/reservations.ts';
-import { requireRoom, whileRoom } from '../../membership/storage-room.ts';
+import { areRecordDisksFull, requireRoom, whileRoom } from '../../membership/storage-room.ts';
 import { walkRows } from '../../table/rows/walk-rows.ts';
 import { accountBytesLeft, bytesLeft, hasQuota, overQuota, quotasOf } from '../access/quota.ts';
 import { type AccountSums, accountSums } from '../container/account-sums.ts';
 import { policyOf } from '../container/policy.ts';
 import type { Context } from '../context.ts';
 import { listingPageRows, objectBytesMax, talliesInFlightMax } from '../limits.ts';
+import type { Place } from '../place.ts';
 import type { AccountRow, ContainerRow } from '../records.ts';
 
 /** A write that is this many times smaller than the room left is not checked again, which keeps small uploads fast. */
@@ -107,4 +108,9 @@ export const withRoom = async <Result>(
       () => {},
     );
   }
+};
+
+/** A delete marker for an object that is not there frees nothing, so a full cluster stores none. Throws NOT_FOUND then. */
+export const requireMarkerRoom = async ({ members, objects }: Context, place: Place): Promise<void> => {
+  if (areRecordDisksFull(members)) await objects.get(place);
 };
