@@ -17,6 +17,7 @@ import { type Body, closeAfterBody, drainBody, RequestBody } from './body.ts';
 import { allowPanel, isPreflight, panelPreflight, sandbox } from './browser-headers.ts';
 import type { Frontend } from './frontend.ts';
 import { Head } from './head.ts';
+import { asTenantError } from './host-paths.ts';
 import { arrivalsPerRequest, requestsPerProjectDefault, retryAfterSeconds } from './limits.ts';
 import type { ApiAnswer, Authenticate, ErrorShape, RequestShare } from './port.ts';
 import { listenerFull, RequestShares, Slot } from './request-shares.ts';
@@ -37,6 +38,8 @@ export interface Exchange {
   readonly body: Body;
   readonly signal: AbortSignal;
   readonly share: RequestShare;
+  /** Set once the caller is known to be an admin on an operator's route. */
+  showsHostPaths?: boolean;
 }
 
 export type Work = (exchange: Exchange) => Promise<{ readonly answer: ApiAnswer; readonly status: number }>;
@@ -182,9 +185,9 @@ const fail = (desk: Desk, api: ApiName | null, exchange: Exchange, thrown: unkno
       method: raw.method,
       path,
       code: error.code,
-      error: error.cause instanceof Error ? error.cause.stack : error.message,
+      error: error.cause instanceof Error ? `${error.message}\n${error.cause.stack}` : error.message,
     });
-  return answerOf(error, desk.shapeOf(api), exchange);
+  return answerOf(exchange.showsHostPaths ? error : asTenantError(error, path), desk.shapeOf(api), exchange);
 };
 
 /** Makes the function that a listener calls for one route (or for all that none has). */

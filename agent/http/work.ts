@@ -93,6 +93,7 @@ export const routeWork = <R extends Route>(desk: Desk, route: R, handler: Handle
   const checkBody: Check | undefined = route.body && compileCheck(route.body, 'the body');
   const checkQuery: Check | undefined = route.query && compileCheck(route.query, 'the query');
   const bytesMax = route.bodyBytesMax ?? jsonBodyBytesMax;
+  const isForOperators = route.api === 'cluster' || route.policy === 'admin';
   const needsRoom = addsRecords(route);
   return async (exchange) => {
     const { raw, body, query } = exchange;
@@ -100,6 +101,7 @@ export const routeWork = <R extends Route>(desk: Desk, route: R, handler: Handle
     const principal = await principalFrom(desk, route, raw);
     if (principal) checkAccessRules(principal, route.api, raw.method ?? route.method, exchange.path);
     checkPolicy(route, principal);
+    if (isForOperators && principal && isAdmin(principal)) exchange.showsHostPaths = true;
     if (principal) exchange.share.countCaller(principal);
     // Swift counts its visitors itself, against the owner of the container.
     else if (route.api !== 'object') exchange.share.countAddress();

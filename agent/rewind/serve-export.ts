@@ -15,6 +15,7 @@ import { pluggedDisksOf } from '../compute/host/description.ts';
 import type { Server } from '../compute/records.ts';
 import type { DiskCatalog, SnapshotRef } from '../disk/port.ts';
 import type { Api } from '../http/frame.ts';
+import { hideHostPaths } from '../http/host-paths.ts';
 import { requireRoom } from '../membership/storage-room.ts';
 import { blocksOf } from '../volume/image/blocks.ts';
 import type { Context } from './context.ts';
@@ -115,7 +116,7 @@ async function* answerOf(parts: Parts, server: Server, signal: AbortSignal): Asy
     const error = asShoalError(thrown);
     const isBug = error.code === 'INTERNAL';
     if (isBug) parts.runtime.log.error('an export has failed', { server: server.id, error });
-    const text = isBug ? 'The export has failed. The agent log has the reason' : error.message;
+    const text = isBug ? 'The export has failed. The agent log has the reason' : hideHostPaths(error.message);
     yield message({ error: { code: error.code, message: text } });
   } finally {
     await frames.return(undefined);

@@ -7,6 +7,7 @@ import {
 } from '../../proto/rest/cluster/rewind.ts';
 import { parseKeep, parseMoment, parsePolicy } from '../../proto/rewind.ts';
 import type { Api, Call } from '../http/frame.ts';
+import { hideHostPaths } from '../http/host-paths.ts';
 import type { Context } from './context.ts';
 import { formatLevel, overdueMs, trimNoticeMs } from './limits.ts';
 import type { Subject } from './port.ts';
@@ -46,7 +47,8 @@ const problemOf = (
   dueMs: number,
   nowMs: number,
 ): string | null => {
-  if (problem && dueMs <= nowMs) return `The point that was due at ${timeText(dueMs)} has failed. ${problem}`;
+  if (problem && dueMs <= nowMs)
+    return `The point that was due at ${timeText(dueMs)} has failed. ${hideHostPaths(problem)}`;
   if (nowMs - dueMs > overdueMs) return `The point that was due at ${timeText(dueMs)} is overdue`;
   if (nowMs - trimmedAtMs > trimNoticeMs) return null;
   return `The project was over its quota at ${timeText(trimmedAtMs)}, so the oldest points were deleted early`;

@@ -48,7 +48,6 @@ let isSilenced = false;
 export const silenceCommitErrors = (): void => {
   if (isSilenced) return;
   isSilenced = true;
-  // biome-ignore lint/suspicious/noConsole: lmdb prints through it
   const print = console.error;
   console.error = (...values: unknown[]): void => {
     const [first] = values;

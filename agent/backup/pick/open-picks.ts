@@ -3,6 +3,7 @@ import { ShoalError } from '../../../proto/error.ts';
 import { secondMs } from '../../../proto/units.ts';
 import { type JobRules, openJobRunner, type Perform } from '../../flow/job-runner.ts';
 import type { Api } from '../../http/frame.ts';
+import { hideHostPaths } from '../../http/host-paths.ts';
 import type { Journal } from '../../journal/port.ts';
 import type { Formats } from '../../membership/formats.ts';
 import { type Reconciler, startReconciler } from '../../runtime/reconciler.ts';
@@ -56,7 +57,7 @@ export const openPicks = (
           doneBytes: 0,
           totalBytes: 0,
           ...job?.progress,
-          waitingFor: outcome.message,
+          waitingFor: hideHostPaths(outcome.message),
         };
         await jobs.set(
           tx,

@@ -3,6 +3,7 @@ import { asShoalError, type ErrorCode, ShoalError } from '../../../proto/error.t
 import { boundedMap } from '../../base/bounded-map.ts';
 import { gate } from '../../chunk/pacing/gate.ts';
 import type { ReadSavedChunk } from '../../flow/restoring.ts';
+import { hideHostPaths } from '../../http/host-paths.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import type { Archive, Manifest, PartRef, Place, StoredChunk } from '../archive/port.ts';
 import { outageMs, placesKeptMax, retryMs } from './limits.ts';
@@ -32,7 +33,7 @@ export const failureOf = (thrown: unknown): Failure => {
 };
 
 export const failureText = ({ message, detail }: Failure, isAdmin: boolean): string =>
-  isAdmin && detail ? `${message} (${detail})` : message;
+  isAdmin ? `${message}${detail ? ` (${detail})` : ''}` : hideHostPaths(message);
 
 /** Makes a call of the archive. Throws TargetError. */
 export type AtTarget = <Result>(call: () => Promise<Result>) => Promise<Result>;

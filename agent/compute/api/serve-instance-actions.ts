@@ -2,6 +2,7 @@
 
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import type { Call } from '../../http/frame.ts';
+import { hideHostPaths } from '../../http/host-paths.ts';
 import { isAdmin, principalOf } from '../../http/port.ts';
 import { isStranded } from '../move/transitions.ts';
 import type { Server } from '../records.ts';
@@ -102,7 +103,7 @@ const viewEvent = (action: Action, server: Server, { members }: Context, isForAd
       host: hostNameOf(members, host) ?? '',
       traceback: null,
     }),
-    details: end?.fault ?? null,
+    details: end?.fault ? hideHostPaths(end.fault) : null,
   };
 };
 

@@ -4,6 +4,7 @@ import { createHash } from 'node:crypto';
 import type { Loose } from '../../../proto/client/port.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import type { Server as ServerAnswer } from '../../../proto/rest/compute/server-answer.ts';
+import { hideHostPaths } from '../../http/host-paths.ts';
 import type { Zones } from '../../membership/availability-zones.ts';
 import type { Member, Members } from '../../membership/port.ts';
 import { rootDeviceOf } from '../disk/device-names.ts';
@@ -126,7 +127,7 @@ const newestView = (server: ServerWithPorts, viewer: Viewer, extras: Extras): Lo
     progress: statusesWithProgress.includes(status) ? 0 : undefined,
     fault:
       fault && (status === 'ERROR' || status === 'DELETED' || status === 'UNKNOWN')
-        ? { code: fault.code, message: fault.message, created: timeText(fault.createdAtMs) }
+        ? { code: fault.code, message: hideHostPaths(fault.message), created: timeText(fault.createdAtMs) }
         : undefined,
     key_name: server.key?.name ?? null,
     config_drive: configDriveOf(server),

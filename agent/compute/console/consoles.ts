@@ -8,6 +8,7 @@ import type { Duplex } from 'node:stream';
 import { asShoalError, ShoalError } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import { STATUS_CODES } from '../../base/node-http.ts';
+import { hideHostPaths } from '../../http/host-paths.ts';
 import { retryAfterSeconds } from '../../http/limits.ts';
 import type { ApiRequest, Http } from '../../http/port.ts';
 import type { ConsoleKind, Hypervisor, Refusal } from '../../hypervisor/port.ts';
@@ -43,7 +44,7 @@ export interface Consoles {
 /** A bad token gets no body, because clients of Nova's proxy take any bytes after the head for console data. */
 const refuse = (socket: Duplex, error: ShoalError): void => {
   const { status } = error;
-  const message = status === 401 ? '' : error.message;
+  const message = status === 401 ? '' : hideHostPaths(error.message);
   const head = [
     `HTTP/1.1 ${status} ${STATUS_CODES[status]}`,
     'Connection: close',

@@ -1,6 +1,7 @@
 /** An import as its image's row records it, and as Glance shows it. */
 import type { ErrorCode } from '../../../proto/error.ts';
 import type { Uuid } from '../../../proto/ids.ts';
+import { hideHostPaths } from '../../http/host-paths.ts';
 import { taskKeptMs } from '../limits.ts';
 import { timeText } from '../time-text.ts';
 
@@ -66,7 +67,7 @@ export const taskView = (imageId: Uuid, task: Task) => ({
   user_id: task.user,
   request_id: task.requestId,
   input: task.input,
-  message: task.message,
+  message: hideHostPaths(task.message),
   result:
     task.status === 'success' ? { image_id: imageId } : task.errorCode ? { error: task.errorCode } : null,
 });

@@ -1,7 +1,7 @@
 /** DeleteObject and DeleteObjects. */
-
-import { asShoalError, hasCode } from '../../../proto/error.ts';
+import { hasCode } from '../../../proto/error.ts';
 import { mapLimit } from '../../base/map-limit.ts';
+import { asTenantError } from '../../http/host-paths.ts';
 import type { ApiAnswer } from '../../http/port.ts';
 import { earliestMs } from '../../runtime/deletion.ts';
 import { isExpired } from '../object-row.ts';
@@ -174,7 +174,7 @@ export const deleteObjects = async (context: S3Context, ask: S3Ask): Promise<Api
         optional('DeleteMarkerVersionId', deleted.isMarker ? deleted.versionId : undefined),
       ]);
     } catch (thrown) {
-      const error = asShoalError(thrown);
+      const error = asTenantError(thrown);
       const errorCode = s3CodeOf(error);
       const { http: status } = s3Codes[errorCode];
       ask.trail.deleted.push({ key: one.key, versionId: one.versionId, status, errorCode });

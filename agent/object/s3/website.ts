@@ -1,5 +1,6 @@
 /** A bucket's website: its settings, and its pages for whoever comes to `BUCKET.s3-website.DOMAIN`. */
-import { asShoalError, ShoalError } from '../../../proto/error.ts';
+import { ShoalError } from '../../../proto/error.ts';
+import { asTenantError } from '../../http/host-paths.ts';
 import type { ApiAnswer } from '../../http/port.ts';
 import { indexKey, redirectTo, ruleFor, type Website } from '../container/website.ts';
 import { record, type S3Ask, type S3Context } from './ask.ts';
@@ -114,7 +115,7 @@ const pageOf = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
   try {
     return orRedirect(await getObject(context, { ...ask, key: indexKey(ask.key, website.index) }));
   } catch (thrown) {
-    const error = asShoalError(thrown);
+    const error = asTenantError(thrown);
     if (error.status >= 500 || error.code === 'RANGE_NOT_SATISFIABLE') throw thrown;
     return instead(context, ask, website, error);
   }
@@ -125,7 +126,7 @@ export const servePage = async (context: S3Context, ask: S3Ask): Promise<ApiAnsw
   try {
     return await pageOf(context, ask);
   } catch (thrown) {
-    const error = asShoalError(thrown);
+    const error = asTenantError(thrown);
     if (error.code === 'INTERNAL') throw thrown;
     return errorPage(error, s3Codes[s3CodeOf(error)].http);
   }

@@ -1,5 +1,6 @@
 /** The answer to work on many objects: counts and the failures, by name; always 200, what happened is in the body. */
-import { asShoalError, errorTable, type ShoalError } from '../../../proto/error.ts';
+import { errorTable, type ShoalError } from '../../../proto/error.ts';
+import { asTenantError } from '../../http/host-paths.ts';
 import type { ApiAnswer } from '../../http/port.ts';
 import { bulkFailuresMax } from '../limits.ts';
 import type { Ask } from './ask.ts';
@@ -43,7 +44,7 @@ export const newReport = (...counts: string[]): Report => ({
 export const isTooMany = (report: Report): boolean => report.errors.length >= bulkFailuresMax;
 
 export const addFailure = (report: Report, name: string, thrown: unknown): ShoalError => {
-  const error = asShoalError(thrown);
+  const error = asTenantError(thrown);
   report.errors.push([name, statusText(errorTable[error.code].status)]);
   return error;
 };

@@ -1,7 +1,8 @@
 /** Where a request to Swift comes in: which of account, container and object it means, and who answers it. */
-import { asShoalError, ShoalError } from '../../../proto/error.ts';
+import { ShoalError } from '../../../proto/error.ts';
 import { objectRoutes } from '../../../proto/rest/object.ts';
 import { apiPrefix } from '../../../proto/rest/route.ts';
+import { asTenantError } from '../../http/host-paths.ts';
 import type { ApiAnswer, ApiRequest } from '../../http/port.ts';
 import { isSuspended } from '../../identity/project-standing.ts';
 import { isReseller, refusalOf } from '../access/access.ts';
@@ -156,7 +157,7 @@ const serveOrigin = async (context: Context, name: RouteName, request: Ask): Pro
     const answer = await serve(context, name, request);
     return { ...answer, headers: { ...answer.headers, ...(await corsHeaders(context, request, answer)) } };
   } catch (thrown) {
-    const error = asShoalError(thrown);
+    const error = asTenantError(thrown);
     const cors = error.status >= 500 ? {} : await corsHeaders(context, request, {});
     if (Object.keys(cors).length === 0) throw thrown;
     const answer = swiftErrors(error, request);

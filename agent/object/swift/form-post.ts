@@ -3,9 +3,9 @@
  * (`redirect`, `max_file_size`, `max_file_count`, `expires`, `signature`, `x_delete_at`, `x_delete_after`), then
  * the files; each is stored under the form's path with its own name behind it.
  */
-
-import { asShoalError, ShoalError } from '../../../proto/error.ts';
+import { ShoalError } from '../../../proto/error.ts';
 import { apiPrefix } from '../../../proto/rest/route.ts';
+import { asTenantError } from '../../http/host-paths.ts';
 import type { ApiAnswer } from '../../http/port.ts';
 import { latestMs } from '../../runtime/deletion.ts';
 import type { Caller } from '../access/access-list.ts';
@@ -120,7 +120,7 @@ export const postForm = async (context: Context, request: Ask): Promise<ApiAnswe
       refuse('no files to process');
     }
   } catch (thrown) {
-    const error = asShoalError(thrown);
+    const error = asTenantError(thrown);
     // Only a redirect that was signed may send anybody anywhere.
     if (!signed || error.status >= 500 || !fields.redirect) throw error;
     return answerTo(fields.redirect, error.status, error.message);

@@ -2,7 +2,8 @@
  * `?heartbeat=on`: the answer begins at once, 202, and a blank goes out now and then while the work is done, so that
  * nobody on the way gives up on it. What became of it is told in the body, behind an empty line.
  */
-import { asShoalError } from '../../../proto/error.ts';
+
+import { asTenantError } from '../../http/host-paths.ts';
 import type { ApiAnswer } from '../../http/port.ts';
 import type { Context } from '../context.ts';
 import { heartbeatMs } from '../limits.ts';
@@ -43,7 +44,7 @@ const sentences: Readonly<Record<number, string>> = {
 };
 
 export const faultsOf = (thrown: unknown): readonly Fault[] => {
-  const { faults } = asShoalError(thrown).details;
+  const { faults } = asTenantError(thrown).details;
   return Array.isArray(faults) ? faults : [];
 };
 
@@ -70,7 +71,7 @@ const told = (format: ListingFormat, { status = 200, headers = {} }: ApiAnswer):
   );
 
 const refused = (format: ListingFormat, thrown: unknown): string => {
-  const { status, message } = asShoalError(thrown);
+  const { status, message } = asTenantError(thrown);
   const text = statusText(status);
   const why = `${text.slice('400 '.length)}\n${sentences[status] ?? message}`;
   return write(format, { 'Response Status': text, 'Response Body': why }, faultsOf(thrown));

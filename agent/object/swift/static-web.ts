@@ -3,7 +3,8 @@
  * says how: `Web-Index` (the page of a folder), `Web-Error` (`404` + this name is the page of a 404),
  * `Web-Listings` (a folder without a page is listed), `Web-Listings-CSS`, `Web-Directory-Type`.
  */
-import { asShoalError, hasCode, ShoalError } from '../../../proto/error.ts';
+import { hasCode, ShoalError } from '../../../proto/error.ts';
+import { asTenantError } from '../../http/host-paths.ts';
 import type { ApiAnswer } from '../../http/port.ts';
 import { authorize, type Context } from '../context.ts';
 import { listingNamesMax } from '../limits.ts';
@@ -162,7 +163,7 @@ export const servePage = async (context: Context, request: Ask, row: ContainerRo
   try {
     return await page(context, request, path, row);
   } catch (thrown) {
-    const error = asShoalError(thrown);
+    const error = asTenantError(thrown);
     const name = row.metadata['web-error'];
     if (name === undefined || (error.status !== 404 && error.status !== 401)) throw thrown;
     const { range: _range, ...headers } = request.headers;

@@ -1,5 +1,6 @@
 /** What surrounds the volumes: messages, zones, extensions, and the cluster as Cinder's services and pool. */
 import { absentRoutes, volumeRoutes as routes } from '../../../proto/rest/volume.ts';
+import { hideHostPaths } from '../../http/host-paths.ts';
 import type { Reader } from '../../table/transaction/port.ts';
 import { notFound, unsupported } from '../errors.ts';
 import { gibBytes } from '../limits.ts';
@@ -48,7 +49,7 @@ const messageView = (call: Call, message: MessageRecord) => ({
   resource_type: message.resourceType,
   resource_uuid: message.resourceId,
   request_id: message.requestId,
-  user_message: message.text,
+  user_message: hideHostPaths(message.text),
   message_level: 'ERROR',
   event_id: `VOLUME_${message.resourceType}_001_001`,
   created_at: timeOf(message.createdAtMs),

@@ -3,6 +3,7 @@ import type { Static } from 'typebox';
 import type { Loose } from '../../../proto/client/port.ts';
 import { apiPrefix } from '../../../proto/rest/route.ts';
 import type { Brief } from '../../../proto/rest/volume/answers.ts';
+import { hideHostPaths } from '../../http/host-paths.ts';
 import { statusOf } from '../model/status.ts';
 import type { Metadata } from '../port.ts';
 import type {
@@ -133,7 +134,7 @@ export const backupDetails = (call: Call, backup: BackupRecord, hasDependents: b
   container: backup.container,
   availability_zone: backup.zone,
   object_count: backup.archive?.objectCount ?? 0,
-  fail_reason: backup.failReason,
+  fail_reason: backup.failReason && hideHostPaths(backup.failReason),
   is_incremental: backup.parentId !== null,
   has_dependent_backups: hasDependents,
   data_timestamp: timeOf(backup.dataAtMs),

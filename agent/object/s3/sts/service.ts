@@ -9,8 +9,8 @@
  * https://docs.aws.amazon.com/STS/latest/APIReference/
  */
 import { hash } from 'node:crypto';
-import { asShoalError } from '../../../../proto/error.ts';
 import type { RequestId } from '../../../../proto/ids.ts';
+import { asTenantError } from '../../../http/host-paths.ts';
 import { type ApiAnswer, actorOf, type Principal } from '../../../http/port.ts';
 import type { Journal } from '../../../journal/port.ts';
 import type { Clock } from '../../../runtime/ports.ts';
@@ -190,7 +190,7 @@ export const openSts = ({
       const about = element('ResponseMetadata', [element('RequestId', requestId)]);
       return answer(element(`${action}Response`, [result, about], namespace));
     } catch (thrown) {
-      const error = asShoalError(thrown);
+      const error = asTenantError(thrown);
       const said = element('Error', [
         element('Type', error.status < 500 ? 'Sender' : 'Receiver'),
         element('Code', s3CodeOf(error)),
