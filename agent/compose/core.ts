@@ -29,6 +29,7 @@ import { type OpenTables, openTables } from '../table/tables.ts';
 import type { HostClasses } from './disk-classes.ts';
 import { openFirstLife } from './first-life.ts';
 import { cardVersion, openHostFormats } from './formats.ts';
+import { isRecordDiskFull } from './full-disks.ts';
 import { apiUrlOf, s3UrlOf } from './host.ts';
 import { openHostKeys } from './keys.ts';
 import type { Node } from './node.ts';
@@ -168,7 +169,15 @@ export const openCore = async (node: Node): Promise<Core> => {
     retentionDays: () => node.settings.current().journalRetentionDays,
   };
   const journal = await openJournal(
-    { runtime, key, rpc, roster, discovery: peer.discovery, cluster: { members, formats } },
+    {
+      runtime,
+      key,
+      rpc,
+      roster,
+      discovery: peer.discovery,
+      cluster: { members, formats },
+      isDiskFull: () => isRecordDiskFull(directory),
+    },
     place,
   );
   closing('journal', () => journal.stop());

@@ -64,11 +64,15 @@ export interface Principal {
 export const hasRole = (principal: Principal, ...names: string[]): boolean =>
   principal.roles.some((role) => names.includes(role.name));
 /** Who did it, as the journal names him: also when he did it in another one's name. */
-export const actorOf = ({ user, trust, scope }: Principal) => ({
-  userId: (trust?.trustee ?? user).id,
-  userName: (trust?.trustee ?? user).name,
-  projectId: scope.kind === 'project' ? scope.id : null,
-});
+export const actorOf = (principal: Principal) => {
+  const { user, trust, scope } = principal;
+  return {
+    userId: (trust?.trustee ?? user).id,
+    userName: (trust?.trustee ?? user).name,
+    projectId: scope.kind === 'project' ? scope.id : null,
+    ...(isAdmin(principal) && { isAdmin: true }),
+  };
+};
 
 /** Roles whose power reaches beyond the project that they are granted on. */
 export const cloudRoles = ['admin', 'service', 'ResellerAdmin'] as const;

@@ -4,6 +4,7 @@
  */
 import { hash } from 'node:crypto';
 import { KiB } from '../../proto/units.ts';
+import { absentLogsMax } from './limits.ts';
 import type { JournalCursor } from './port.ts';
 
 const jsonBytesMax = 4 * KiB;
@@ -21,6 +22,13 @@ const hashOf = (key: string): string =>
 
 export const positionIn = (cursor: JournalCursor, logId: string): number | undefined =>
   cursor[logId] ?? cursor[hashMark + hashOf(logId)];
+
+/** The cursor with new positions. Of the other logs it keeps those that were seen last, or it would grow for ever. */
+export const advance = (cursor: JournalCursor, positions: JournalCursor): JournalCursor => {
+  const present = new Set(Object.keys(positions).map(hashOf));
+  const absent = Object.entries(cursor).filter(([key]) => !present.has(hashOf(key)));
+  return { ...Object.fromEntries(absent.slice(-absentLogsMax)), ...positions };
+};
 
 const pack = (cursor: JournalCursor): Buffer => {
   // A log may be there by its hash and, further on, by its id. The second is the newer position.

@@ -1,5 +1,5 @@
 /** Bounds of the journal. */
-import { KiB, minuteMs, secondMs } from '../../proto/units.ts';
+import { KiB, MiB, minuteMs, secondMs } from '../../proto/units.ts';
 
 /** Events that wait for the disk. At 80,000 appends a second in batches this is an eighth of a second. */
 export const queueEventsMax = 10_000;
@@ -33,6 +33,29 @@ export const unpackedBytesMax = 4 * (blockBytesMax + eventBytesMax);
 export const readEventsMax = 1_000;
 /** The default of the setting `journalRetentionDays`. */
 export const retentionDaysDefault = 90;
+/** What a host's main log takes in a day, in bytes before compression. An event has about 400. See `budget.ts`. */
+export const dailyBytes = {
+  /** Of one user's one action, whatever else has happened. */
+  assured: 8 * KiB,
+  action: 256 * KiB,
+  project: MiB,
+  host: 4 * MiB,
+} as const;
+/** Pairs of user and action that are told apart in a day. Further callers share one budget for each action. */
+export const budgetsMax = 2_048;
+/** Until an action's first summary of the day. Each further one waits four times as long, so a day has at most seven. */
+export const firstSummaryMs = minuteMs;
+/** A host keeps this many overflow logs of each author, and closes its own at this size. */
+export const overflowLogsMax = 4;
+export const overflowLogBytesDefault = 16 * MiB;
+/** A block's key and its two nodes of the Merkle tree. */
+export const blockOverheadBytes = 128;
+/** Freeing space rewrites all logs, so deleted overflow waits until it is this share of them. */
+export const deadShareMax = 1 / 4;
+/** Longer targets are cut, because readers refuse them. */
+export const targetLengthMax = 4_096;
+/** Positions that a cursor keeps for logs which are deleted or out of reach. */
+export const absentLogsMax = 512;
 /** Of one host: so many times it has lost its disk below a kept key. A host that makes logs up harms itself. */
 export const logsPerHostMax = 16;
 /** How often a neighbour is asked which logs there are. */

@@ -19,18 +19,21 @@ import { makeFolder, movePath } from '../base/durable-path.ts';
 import { serial } from '../base/serial.ts';
 import { checker } from '../peer/check.ts';
 import type { HostKey } from '../peer/host-key.ts';
+import { latestMs } from '../runtime/deletion.ts';
 import type { Clock, Log } from '../runtime/ports.ts';
 import { acceptCopy, coreSyncer, isRefusedAsCopy } from './core-files.ts';
-import { logsPerHostMax, restoreBlocksMax } from './limits.ts';
+import { deadShareMax, logsPerHostMax, restoreBlocksMax } from './limits.ts';
 import { type HostLog, isLogName, logId, openLog, signLogName } from './log.ts';
 import { readNewest } from './merge.ts';
-import { isDueForRotation, isExpired, type Retention } from './retention.ts';
+import { isDueForRotation, isExpired, isPushedOut, type Retention } from './retention.ts';
 
 export interface LogSet {
   list(): readonly HostLog[];
   get(id: string): HostLog | undefined;
   /** Where this host's events go. */
   own(): HostLog;
+  /** Where those beyond their budget go. A full one is replaced, and none is continued after a restart. */
+  overflow(): Promise<HostLog>;
   /** Opens those that are not held yet and that their hosts have signed, up to `logsMax`, `logsPerHostMax` of each. */
   adopt(names: readonly LogName[]): Promise<void>;
   /** Starts a new own log when it is time, deletes the logs past their retention and frees their space. */
@@ -65,8 +68,14 @@ export const openLogSet = async (
     readonly opened: (log: HostLog) => void;
     /** Others should hear which logs there are now. */
     readonly changed: () => void;
+    readonly deleted: (name: LogName, why: 'age' | 'size') => void;
   },
-  settings: { readonly directory: string; readonly clusterId: ClusterId; retention(): Retention },
+  settings: {
+    readonly directory: string;
+    readonly clusterId: ClusterId;
+    readonly overflowLogBytes: number;
+    retention(): Retention;
+  },
 ): Promise<LogSet> => {
   const { clock, key, log } = world;
   const { clusterId, directory } = settings;
@@ -80,10 +89,20 @@ export const openLogSet = async (
   const sync = coreSyncer(coresPath);
   let storage: CoreStorage;
   let own: HostLog;
+  let overflow: HostLog | undefined;
+  let deadBytes = 0;
   let closed = false;
   const closeStorage = (): Promise<void> => storage.close();
 
-  const newName = (): LogName => signLogName(key, clusterId, Math.floor(clock.wallMs()));
+  const newName = (isOverflow = false): LogName => {
+    // Overflow logs go in the order of their epochs, so those rise whatever the clock does.
+    const earlier = [...logs.values()].filter(
+      ({ name }) => isOverflow && name.isOverflow && name.host === self,
+    );
+    let epoch = Math.max(Math.floor(latestMs(clock)), ...earlier.map(({ name }) => name.epoch));
+    while (logs.has(logId({ host: self, epoch }))) epoch += 1;
+    return signLogName(key, clusterId, epoch, isOverflow);
+  };
   const isTrue = (name: LogName): boolean => isLogName(clusterId, name);
   const names = (): LogName[] =>
     [own, ...logs.values().filter(({ id }) => id !== own.id)].map(({ name }) => name);
@@ -104,6 +123,7 @@ export const openLogSet = async (
     const next = newName();
     await writeNames([next, ...names()]);
     own = await open(next, true);
+    overflow = undefined;
     world.changed();
   };
 
@@ -115,15 +135,41 @@ export const openLogSet = async (
     naming.setSessions([{ name: 'expired', dataPointer: pointer.dataPointer }]);
     await naming.flush();
     logs.delete(id);
+    if (overflow?.id === id) overflow = undefined;
     await core.close();
     await storage.deleteCore(pointer);
   };
 
-  const removeAll = async (unwanted: readonly HostLog[]): Promise<void> => {
+  const bytesOf = (some: readonly HostLog[]): number => some.reduce((sum, one) => sum + one.bytes(), 0);
+  const removeAll = async (unwanted: readonly HostLog[], why?: 'age' | 'size'): Promise<void> => {
     if (unwanted.length === 0) return;
-    for (const one of unwanted) await remove(one);
+    deadBytes += bytesOf(unwanted);
+    for (const one of unwanted) {
+      await remove(one);
+      if (why) world.deleted(one.name, why);
+    }
     await writeNames(names());
+    if (why === 'size' && deadBytes < deadShareMax * bytesOf([...logs.values()])) return;
+    deadBytes = 0;
     await storage.compact(fullCompaction);
+  };
+
+  const removePushedOut = (): Promise<void> => {
+    const all = names();
+    return removeAll(
+      [...logs.values()].filter(({ name }) => isPushedOut(name, all)),
+      'size',
+    );
+  };
+
+  const beginOverflow = async (): Promise<HostLog> => {
+    const name = newName(true);
+    await writeNames([...names(), name]);
+    const begun = await open(name, true);
+    overflow = begun;
+    world.changed();
+    await removePushedOut();
+    return begun;
   };
 
   /** A removed host starts no further log, so its logs go by the time of their last event. */
@@ -158,7 +204,7 @@ export const openLogSet = async (
   };
 
   const start = async (known: readonly LogName[]): Promise<HostLog> => {
-    const ownName = known.find((name) => name.host === self) ?? newName();
+    const ownName = known.find((name) => name.host === self && !name.isOverflow) ?? newName();
     const others = known.filter((name) => name !== ownName);
     storage = Hypercore.defaultStorage(coresPath);
     await writeNames([ownName, ...others]);
@@ -206,6 +252,8 @@ export const openLogSet = async (
     list: () => [...logs.values()],
     get: (id) => logs.get(id),
     own: () => own,
+    overflow: async () =>
+      overflow && overflow.bytes() < settings.overflowLogBytes ? overflow : changes.run(beginOverflow),
     adopt: (wanted) =>
       changes.run(async () => {
         const held = new Map<string, number>();
@@ -225,6 +273,7 @@ export const openLogSet = async (
         if (fresh.length === 0 || closed) return;
         await writeNames([...names(), ...fresh]);
         for (const name of fresh) await open(name, false);
+        await removePushedOut();
       }),
     expire: (isOnRoster) =>
       changes.run(async () => {
@@ -239,7 +288,7 @@ export const openLogSet = async (
             (!isOnRoster(one.name.host) && (await isAbandoned(one, retention)))
           )
             expired.push(one);
-        await removeAll(expired);
+        await removeAll(expired, 'age');
       }),
     hasExpired: (name) => abandoned.has(logId(name)) || isExpired(name, names(), settings.retention()),
     drop: (surplus) =>

@@ -12,7 +12,7 @@ import { checker } from '../peer/check.ts';
 import { type HostKey, publicKeyOf, verifySignature } from '../peer/host-key.ts';
 import type { Log } from '../runtime/ports.ts';
 import { decodeBlock } from './block.ts';
-import { blockEventsMax } from './limits.ts';
+import { blockEventsMax, blockOverheadBytes } from './limits.ts';
 import type { JournalRecord } from './port.ts';
 
 export interface HostLog {
@@ -26,6 +26,8 @@ export interface HostLog {
   readonly isContradicted: boolean;
   /** Blocks that are here, from the first on and without a gap. */
   readonly blocks: () => number;
+  /** About what it takes on disk. */
+  readonly bytes: () => number;
   /** Sequences that can be read here: 0 up to this, excluded. Not every one has a record. */
   readonly length: () => number;
   /**
@@ -37,10 +39,20 @@ export interface HostLog {
 
 export const logId = ({ host, epoch }: Pick<LogName, 'host' | 'epoch'>): string => `${host}.${epoch}`;
 
-const nameBytes = (clusterId: ClusterId, { host, epoch }: Pick<LogName, 'host' | 'epoch'>): Uint8Array =>
-  Buffer.from(`shoal journal log\n${JSON.stringify([clusterId, host, epoch])}`);
-export const signLogName = (key: HostKey, clusterId: ClusterId, epoch: number): LogName => {
-  const name = { host: key.hostId, epoch };
+const nameBytes = (
+  clusterId: ClusterId,
+  { host, epoch, isOverflow }: Omit<LogName, 'signature'>,
+): Uint8Array =>
+  Buffer.from(
+    `shoal journal ${isOverflow ? 'overflow' : 'log'}\n${JSON.stringify([clusterId, host, epoch])}`,
+  );
+export const signLogName = (
+  key: HostKey,
+  clusterId: ClusterId,
+  epoch: number,
+  isOverflow = false,
+): LogName => {
+  const name = { host: key.hostId, epoch, ...(isOverflow && { isOverflow }) };
   return { ...name, signature: toBase64Url(key.sign(nameBytes(clusterId, name))) };
 };
 /** Did its host begin it? */
@@ -141,6 +153,7 @@ export const openLog = async (
     },
     isContradicted: settings.contradicted ?? false,
     blocks: () => core.contiguousLength,
+    bytes: () => core.byteLength + core.length * blockOverheadBytes,
     length: () => (own ? core.length : core.contiguousLength) * blockEventsMax,
     record: recordReader(world.log, name, (number) => core.get(number, { wait: false })),
   };

@@ -3,7 +3,7 @@
  * Pure; a log is what can be read by position.
  */
 import { mapLimit } from '../base/map-limit.ts';
-import { positionIn } from './cursor.ts';
+import { advance, positionIn } from './cursor.ts';
 import { headsAtOnceMax } from './limits.ts';
 import type { JournalCursor, JournalRecord } from './port.ts';
 
@@ -74,7 +74,7 @@ export const readAfter = async (
     head.at++;
     await load(head, 1);
   }
-  return { records, next: { ...after, ...Object.fromEntries(heads.map(({ log, at }) => [log.id, at])) } };
+  return { records, next: advance(after, Object.fromEntries(heads.map(({ log, at }) => [log.id, at]))) };
 };
 
 /** The newest before the cursor, by default the end of all logs. The oldest of them comes first. */
@@ -90,7 +90,7 @@ export const readNewest = async (
   await mapLimit(heads, headsAtOnceMax, (head) => load(head, -1));
   const records: JournalRecord[] = [];
   while (records.length < limit) {
-    const head = first(heads, (a, b) => older(b, a));
+    const head = first(heads, (a, b) => !older(a, b));
     if (!head?.record) break;
     records.push(head.record);
     head.at--;

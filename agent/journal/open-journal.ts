@@ -16,20 +16,23 @@ import type { Discovery } from '../peer/discovery/discovery.ts';
 import type { HostKey } from '../peer/host-key.ts';
 import type { Rpc } from '../peer/port.ts';
 import type { Roster } from '../peer/roster/roster.ts';
+import { agreedMs, noteDeleted } from '../runtime/deletion.ts';
 import type { Runtime } from '../runtime/ports.ts';
+import { openIntake } from './intake.ts';
 import {
   connectionFarewellMs,
   copySyncMs,
   exchangeMs,
+  overflowLogBytesDefault,
   readEventsMax,
   retentionDaysDefault,
 } from './limits.ts';
+import { logId } from './log.ts';
 import { checkLogNames, openLogSet } from './log-set.ts';
 import { type MergedPage, type ReadableLog, readAfter, readNewest } from './merge.ts';
 import type { Journal } from './port.ts';
 import { restoreSetAside } from './set-aside.ts';
 import { type JournalCluster, openSharding, type Sharding } from './sharding.ts';
-import { journalWriter } from './writer.ts';
 
 export interface OpenJournal extends Journal {
   /** Resolves when everything appended so far is on disk. */
@@ -50,12 +53,15 @@ export const openJournal = async (
     readonly discovery: Discovery | undefined;
     /** Absent: every host holds every log. */
     readonly cluster?: JournalCluster;
+    /** While it is, events beyond their budget are only counted. */
+    readonly isDiskFull?: () => boolean;
   },
   settings: {
     readonly directory: string;
     readonly clusterId: ClusterId;
     /** 0 keeps everything. */
     readonly retentionDays?: () => number | undefined;
+    readonly overflowLogBytes?: number;
   },
 ): Promise<OpenJournal> => {
   const { discovery, key, roster, rpc } = world;
@@ -86,6 +92,11 @@ export const openJournal = async (
         one.core.on('download', syncCopiesSoon);
         for (const connection of connections.keys()) one.replicate(connection);
       },
+      deleted({ host, epoch }, why) {
+        // The author reports it, for as long as it belongs to the cluster.
+        if (host !== key.hostId && roster.has(host as HostId)) return;
+        noteDeleted(world.runtime, why === 'age' ? 'journal.expire' : 'journal.trim', logId({ host, epoch }));
+      },
       changed: () => {
         sharding?.offerSoon();
         for (const hostId of connections.values()) exchange(hostId);
@@ -94,15 +105,25 @@ export const openJournal = async (
     {
       directory,
       clusterId: settings.clusterId,
-      retention: () => ({
-        nowMs: clock.wallMs(),
-        keepMs: (settings.retentionDays?.() ?? retentionDaysDefault) * dayMs || Number.POSITIVE_INFINITY,
-      }),
+      overflowLogBytes: settings.overflowLogBytes ?? overflowLogBytesDefault,
+      retention() {
+        const nowMs = agreedMs(clock);
+        const days = nowMs === undefined ? 0 : (settings.retentionDays?.() ?? retentionDaysDefault);
+        return { nowMs: nowMs ?? 0, keepMs: days * dayMs || Number.POSITIVE_INFINITY };
+      },
     },
   );
   if (roster.list().every(({ hostId }) => hostId === key.hostId))
     await restoreSetAside({ log, key, logs }, directory);
-  const writer = journalWriter({ log, timers, sync, append: (blocks) => logs.own().core.append(blocks) });
+  const intake = openIntake({
+    clock,
+    log,
+    timers,
+    logs,
+    sync,
+    formats: world.cluster?.formats,
+    isDiskFull: world.isDiskFull,
+  });
 
   const names = (): readonly LogName[] => logs.list().map((one) => one.name);
   const connect = (): void =>
@@ -182,6 +203,7 @@ export const openJournal = async (
   const again = (): void => {
     stopTimer = timers.after(exchangeMs * (0.5 + chance.random()), () => {
       checkForks();
+      intake.tick();
       expire().catch((error) => log.error('old journal events not deleted', { error }));
       const hosts = [...connections.values()];
       const hostId = hosts[Math.floor(chance.random() * hosts.length)];
@@ -192,15 +214,15 @@ export const openJournal = async (
   again();
 
   return {
-    append: (event) => writer.push({ ...event, atMs: clock.wallMs() }),
+    append: intake.append,
     read,
     expire,
-    flush: writer.flush,
+    flush: intake.flush,
     async stop() {
       stopTimer();
       sharding?.stop();
       stopped = true;
-      await writer.flush();
+      await intake.flush();
       // What still arrives would be written into a closed store.
       for (const connection of connections.keys()) connection.destroy();
       await timers.sleep(connectionFarewellMs);

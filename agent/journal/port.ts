@@ -10,6 +10,8 @@ export interface JournalEvent {
     readonly userId: string;
     readonly userName: string;
     readonly projectId: string | null;
+    /** An admin of the cloud. It decides the event's budget, and is not stored. */
+    readonly isAdmin?: boolean;
   } | null;
   /** Noun and verb: `server.create`, `host.join`, `token.issue`. */
   readonly action: string;

@@ -11,18 +11,19 @@ import {
   gatherMs,
   plainEventBytes,
   queueEventsMax,
+  targetLengthMax,
 } from './limits.ts';
 import type { JournalEvent } from './port.ts';
 
-type Event = Omit<JournalEvent, 'host'>;
+export type Event = Omit<JournalEvent, 'host'>;
 
 export interface JournalWriter {
-  push(event: Event): void;
+  push(fitted: Fitted): void;
   /** Resolves when all that was pushed is on disk or was given up (and logged). */
   flush(): Promise<void>;
 }
 
-interface Fitted {
+export interface Fitted {
   readonly event: Event;
   readonly bytes: number;
 }
@@ -38,7 +39,9 @@ const flatBytes = (detail: object): number | undefined => {
 };
 
 /** One that is too large, or cannot be encoded, loses its detail. Only a detail is worth weighing. */
-const trim = (event: Event): Fitted => {
+export const trim = (event: Event): Fitted => {
+  if (event.target.length > targetLengthMax)
+    return trim({ ...event, target: event.target.slice(0, targetLengthMax) });
   const { detail, ...rest } = event;
   const restBytes = plainEventBytes + rest.target.length;
   if (detail === undefined) return { event: rest, bytes: restBytes };
@@ -78,6 +81,8 @@ export const journalWriter = (world: {
   readonly append: (blocks: readonly Uint8Array[]) => Promise<unknown>;
   /** Makes what was appended durable. It reports its own failures. */
   readonly sync: () => Promise<void>;
+  /** Events were given up, and appending works again. */
+  readonly recovered: (lostCount: number) => void;
 }): JournalWriter => {
   const queue: Fitted[] = [];
   let lost = 0;
@@ -104,6 +109,9 @@ export const journalWriter = (world: {
       try {
         await world.append(blocksOf(batch));
         await world.sync();
+        const lostCount = lost;
+        lost = 0;
+        if (lostCount > 0) world.recovered(lostCount);
       } catch (thrown) {
         lost += batch.length;
         world.log.error('journal events lost', { count: batch.length, lost, error: thrown });
@@ -113,14 +121,14 @@ export const journalWriter = (world: {
   };
 
   return {
-    push(event) {
+    push(fitted) {
       if (queue.length >= queueEventsMax) {
         lost++;
         if (lost % 1_000 === 1) world.log.error('journal events lost: the disk is behind', { lost });
         return;
       }
       if (queue.length === 0) gathered = gather();
-      queue.push(trim(event));
+      queue.push(fitted);
       if (queue.length >= batchEventsMax) hurry();
       running ??= drain();
     },

@@ -176,6 +176,7 @@ declare module 'hypercore' {
     readonly length: number;
     readonly fork: number;
     /** Blocks from 0 on that are here without a gap. */
+    readonly byteLength: number;
     readonly contiguousLength: number;
     readonly writable: boolean;
     readonly peers: readonly HypercorePeer[];

@@ -11,10 +11,21 @@ const discovery = { host: '127.0.0.1', port: 0 };
 
 /** A journal whose wall clock is `time.day` days ahead, and which keeps events for `time.keep` days. */
 const journalOf = async (t, { peer, directory, runtime }, time, roster = peer.roster) => {
-  const clock = { ...runtime.clock, wallMs: () => Date.now() + time.day * dayMs };
+  const clock = { ...runtime.clock, wallMs: () => Date.now() + time.day * dayMs, agreement: time.agreement };
   const journal = await openJournal(
-    { runtime: { ...runtime, clock }, key: peer.key, rpc: peer.rpc, roster, discovery: peer.discovery },
-    { directory, clusterId: peer.cluster.clusterId, retentionDays: () => time.keep },
+    {
+      runtime: { ...runtime, clock, onDeleted: (action) => time.deleted?.push(action) },
+      key: peer.key,
+      rpc: peer.rpc,
+      roster,
+      discovery: peer.discovery,
+    },
+    {
+      directory,
+      clusterId: peer.cluster.clusterId,
+      retentionDays: () => time.keep,
+      overflowLogBytes: MiB / 4,
+    },
   );
   t.teardown(() => journal.stop().catch(() => {}));
   return journal;
@@ -109,4 +120,59 @@ test('retention: the log of a removed host goes once its last event is old', asy
   time.day = 11;
   await journal.expire();
   t.deepEqual(await targets(journal), []);
+});
+
+test('retention: only the agreed time deletes, and leaves an event', async (t) => {
+  const [host] = (await startCluster(t, 1)).hosts;
+  let agreed = Date.now();
+  const agreement = { agreedMs: () => agreed, latestMs: () => agreed };
+  const time = { day: 0, keep: 10, agreement, deleted: [] };
+  const journal = await journalOf(t, host, time);
+  await write(journal, 'old');
+  time.day = 400;
+  for (agreed of [Date.now() + 6 * dayMs, undefined]) await journal.expire();
+  t.deepEqual([await targets(journal), time.deleted], [['old'], []]);
+  agreed = Date.now() + 17 * dayMs;
+  await journal.expire();
+  t.deepEqual([await targets(journal), time.deleted], [[], ['journal.expire']]);
+});
+
+test('size: a flood takes bounded space on every host, is counted, and pushes nothing else out', async (t) => {
+  const { hosts } = await startCluster(t, 2, { discovery });
+  const time = { day: 0, keep: 0, deleted: [] };
+  const [writer, copy] = [await journalOf(t, hosts[0], time), await journalOf(t, hosts[1], time)];
+  const actor = { userId: 'u', userName: 'u', projectId: 'p' };
+  const act = (action, target, detail) =>
+    writer.append({ requestId: 'r', actor, action, target, outcome: 'done', detail });
+  await write(writer, 'cluster');
+  for (let round = 0; round < 16; round++) {
+    for (let index = 0; index < 40; index++)
+      act('keypair.create', `round ${round}`, { noise: randomBytes(7_500).toString('base64') });
+    if (round === 5) act('server.delete', 'important');
+    await writer.flush();
+    await until('it is copied', async () =>
+      (await copy.read({ limit: 3 })).records.some(({ target }) => target === `round ${round}`),
+    );
+  }
+  await copy.expire();
+  for (const host of hosts) t.true(bytesOf(host) < 2.5 * MiB, `${bytesOf(host)} bytes`);
+  t.deepEqual(time.deleted, Array(11).fill('journal.trim'));
+
+  await writer.stop();
+  await hosts[0].restart();
+  const restarted = await journalOf(t, hosts[0], time);
+  for (const journal of [restarted, copy])
+    t.deepEqual((await targets(journal)).sort(), [
+      'cluster',
+      'important',
+      'keypair.create',
+      'round 0',
+      'round 12',
+      'round 13',
+      'round 14',
+      'round 15',
+    ]);
+  const { records } = await restarted.read({ limit: 1000 });
+  const counted = records.reduce((sum, { detail }) => sum + (detail?.count ?? 0), 0);
+  t.is(counted + records.filter(({ target }) => target === 'round 0').length, 640);
 });
