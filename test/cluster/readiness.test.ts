@@ -7,11 +7,28 @@ const owners = hosts.flatMap((a) =>
   hosts.slice(a + 1).flatMap((b) => hosts.slice(b + 1).map((c) => [a, b, c])),
 );
 
-const reasonWith = ({ reachable = 7, state = 'alive', isStarted = true, isInMaintenance = false }) =>
+const memberOf = (state, isRecordDiskFull) => ({
+  state,
+  card: { capacityBytes: 1 },
+  vitals: { isRecordDiskFull },
+});
+
+const reasonWith = ({
+  full = 0,
+  reachable = 7,
+  state = 'alive',
+  isStarted = true,
+  isInMaintenance = false,
+}) =>
   whyNotReady({
     isReady: () => isStarted,
     isInMaintenance: () => isInMaintenance,
-    members: { self: 0, get: () => ({ state }), isReachable: (host) => host < reachable },
+    members: {
+      self: 0,
+      get: () => memberOf(state, full > 0),
+      list: () => hosts.map((host) => memberOf('alive', host < full)),
+      isReachable: (host) => host < reachable,
+    },
     ring: {
       newest: 1,
       partitionCount: owners.length,
@@ -28,4 +45,9 @@ test('readiness: a host that is starting, drained or in maintenance is not ready
   t.is(reasonWith({ isStarted: false }), 'the agent is starting');
   t.is(reasonWith({ state: 'draining' }), 'the host is drained');
   t.is(reasonWith({ isInMaintenance: true }), 'the host is in maintenance');
+});
+
+test('readiness: a full host is not ready, unless the cluster is full', (t) => {
+  t.is(reasonWith({ full: 1 }), 'the disk of the host is full');
+  for (const full of [2, 7]) t.is(reasonWith({ full }), undefined);
 });

@@ -65,6 +65,12 @@ diskTest(
     for (const id of [used, volume_id]) await reaches(`/volume/v3/volumes/${id}`, 'volume', 'available');
     await reaches(server, 'server', 'ACTIVE');
     await call('PUT', `${account}/c`);
+    await call('PUT', `${account}/versioned`, undefined, { 'x-versions-enabled': 'true' });
+    await call('PUT', `${account}/versioned/kept`, 'bytes');
+    const [password, projectId] = [randomBytes(12).toString('hex'), account.split('AUTH_')[1]];
+    const { user } = await made('/identity/v3/users', { user: { name: 'tenant', password } });
+    const [member] = await shown('/identity/v3/roles?name=member', 'roles');
+    await call('PUT', `/identity/v3/projects/${projectId}/users/${user.id}/roles/${member.id}`);
     const socket = join(cloud.directory, 'used.sock');
     const serving = spawn(process.execPath, [
       shoalBin,
@@ -78,15 +84,15 @@ diskTest(
     ]);
     t.teardown(() => serving.kill('SIGKILL'));
     await once(serving.stderr, 'data');
-    const write = async (pattern) => {
-      const commands = [`write -q -P ${pattern} 0 16M`, 'flush', `read -q -P ${pattern} 0 16M`].flatMap(
-        (one) => ['-c', one],
-      );
-      t.like(await run('qemu-io', ['-f', 'raw', ...commands, `nbd+unix:///?socket=${socket}`]), {
-        status: 0,
-        out: '',
-      });
-    };
+    const io = (...commands) =>
+      run('qemu-io', [
+        '-f',
+        'raw',
+        '-d',
+        'unmap',
+        ...commands.flatMap((one) => ['-c', one]),
+        `nbd+unix:///?socket=${socket}`,
+      ]);
     t.is((await put('first')).status, 201);
     t.notRegex((await call('GET', '/cluster/v1/health')).text, /STORAGE_/);
 
@@ -123,8 +129,36 @@ diskTest(
       t.is(status, 507, `${JSON.stringify(request)}: ${text}`);
       t.regex(text, /nearly full/);
     }
-    await write(7);
+    t.like(await io('write -q -P 7 0 16M', 'flush', 'read -q -P 7 0 16M'), { status: 0, out: '' });
     t.like(await shown(server, 'server'), { status: 'ACTIVE', 'OS-EXT-STS:task_state': null });
+
+    // Below the mark at which logs and tenants' records stop.
+    await leave('reserve', -600);
+    const asTenant = async (method, path, body?) => {
+      const identity = { methods: ['password'], password: { user: { id: user.id, password } } };
+      const login = await fetch(`${origin}/identity/v3/auth/tokens`, {
+        method: 'POST',
+        headers: { 'content-type': 'application/json' },
+        body: JSON.stringify({ auth: { identity, scope: { project: { id: projectId } } } }),
+      });
+      return (await callApi(origin + path, method, { token: login.headers.get('x-subject-token'), body }))
+        .status;
+    };
+    await until('records are refused', async () => (await asTenant('PUT', `${account}/c`)) === 507);
+    t.is(await asTenant('POST', '/network/v2.0/networks', { network: {} }), 507);
+    t.is((await call('GET', '/cluster/v1/ready')).status, 200);
+    t.regex((await io('write -q 0 4k')).out, /No space/);
+    t.like(await io('discard -q 0 12M', 'flush', 'read -q -P 0 0 12M', 'read -q -P 7 12M 4M'), {
+      status: 0,
+      out: '',
+    });
+
+    await disk.fill();
+    await until('the agents free their spare room', async () => (await statfs(disk.path)).bavail > 0);
+    t.is(await asTenant('GET', `${account}/c/second`), 200);
+    t.is(await asTenant('DELETE', `${account}/versioned/kept`), 204);
+    t.is(await asTenant('DELETE', `${account}/versioned/kept`), 404);
+    t.is((await call('GET', `${account}/versioned?versions&format=json`)).body.length, 2, 'one marker');
     for (const path of [
       `${account}/c/first`,
       `/image/v2/images/${empty}`,
@@ -134,7 +168,7 @@ diskTest(
       t.true((await call('DELETE', path)).status < 300, path);
     await until('the server is gone', async () => (await call('GET', server)).status === 404);
 
-    for (const name of ['filler', 'more']) await rm(join(disk.path, name));
+    for (const name of ['filler', 'more', 'reserve', 'filling']) await rm(join(disk.path, name));
     await until('uploads work again', async () => (await put('again')).status === 201);
     await until(
       'the warning ends',
