@@ -1,6 +1,6 @@
 /**
- * Room that an agent keeps for its start and for deletions. On a disk that others have filled to the last byte it could not even take its lock,
- * and a host that was killed there would serve nothing and delete nothing until somebody looked after it.
+ * Room that an agent keeps for its start and for deletions. On a disk that others have filled to the last byte it could not
+ * even take its lock, and a host that was killed there would serve nothing and delete nothing.
  */
 import { rmSync, statfsSync, statSync, truncateSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';

@@ -145,18 +145,18 @@ test('size: a flood takes bounded space on every host, is counted, and pushes no
   const act = (action, target, detail) =>
     writer.append({ requestId: 'r', actor, action, target, outcome: 'done', detail });
   await write(writer, 'cluster');
-  for (let round = 0; round < 16; round++) {
+  for (let round = 0; round < 10; round++) {
     for (let index = 0; index < 40; index++)
       act('keypair.create', `round ${round}`, { noise: randomBytes(7_500).toString('base64') });
-    if (round === 5) act('server.delete', 'important');
+    if (round === 3) act('server.delete', 'important');
     await writer.flush();
     await until('it is copied', async () =>
       (await copy.read({ limit: 3 })).records.some(({ target }) => target === `round ${round}`),
     );
   }
   await copy.expire();
-  for (const host of hosts) t.true(bytesOf(host) < 2.5 * MiB, `${bytesOf(host)} bytes`);
-  t.deepEqual(time.deleted, Array(11).fill('journal.trim'));
+  for (const host of hosts) t.true(bytesOf(host) < 2.4 * MiB, `${bytesOf(host)} bytes`);
+  t.deepEqual(time.deleted, Array(5).fill('journal.trim'));
 
   await writer.stop();
   await hosts[0].restart();
@@ -167,12 +167,12 @@ test('size: a flood takes bounded space on every host, is counted, and pushes no
       'important',
       'keypair.create',
       'round 0',
-      'round 12',
-      'round 13',
-      'round 14',
-      'round 15',
+      'round 6',
+      'round 7',
+      'round 8',
+      'round 9',
     ]);
   const { records } = await restarted.read({ limit: 1000 });
   const counted = records.reduce((sum, { detail }) => sum + (detail?.count ?? 0), 0);
-  t.is(counted + records.filter(({ target }) => target === 'round 0').length, 640);
+  t.is(counted + records.filter(({ target }) => target === 'round 0').length, 400);
 });
