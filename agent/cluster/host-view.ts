@@ -7,6 +7,12 @@ import type { MaintenanceRecord } from '../compute/place/fleet.ts';
 import type { Member } from '../membership/port.ts';
 import { type CostFacts, removalCosts } from './removal-costs.ts';
 
+/** Health reports full disks. */
+const vitalsView = ({ isRecordDiskFull: _, ...vitals }: NonNullable<Member['vitals']>) => ({
+  ...vitals,
+  hypervisors: [...vitals.hypervisors],
+});
+
 /** What the host that is asked knows of drains and maintenance. */
 export interface UpkeepFacts extends Pick<CostFacts, 'codes'> {
   readonly retained: readonly HostId[];
@@ -29,7 +35,7 @@ export const hostView = (member: Member, facts: CostFacts & UpkeepFacts, self: H
     capacityBytes: card?.capacityBytes ?? 0,
     partitions: layout.members.find((owner) => owner.hostId === hostId)?.partitions ?? 0,
     self: hostId === self,
-    vitals: vitals ? { ...vitals, hypervisors: [...vitals.hypervisors] } : null,
+    vitals: vitals ? vitalsView(vitals) : null,
     ...(maintenance?.hostId === hostId && { maintenance: { by: maintenance.by, atMs: maintenance.atMs } }),
     keepsReplica: retained.includes(hostId),
     removalCosts: removalCosts(facts, hostId),

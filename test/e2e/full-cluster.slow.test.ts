@@ -66,7 +66,6 @@ diskTest(
     await reaches(server, 'server', 'ACTIVE');
     await call('PUT', `${account}/c`);
     await call('PUT', `${account}/versioned`, undefined, { 'x-versions-enabled': 'true' });
-    await call('PUT', `${account}/versioned/kept`, 'bytes');
     const [password, projectId] = [randomBytes(12).toString('hex'), account.split('AUTH_')[1]];
     const { user } = await made('/identity/v3/users', { user: { name: 'tenant', password } });
     const [member] = await shown('/identity/v3/roles?name=member', 'roles');
@@ -103,6 +102,7 @@ diskTest(
 
     await leave('filler', 800);
     t.regex(await finding(/filling up.*Largest/), /"admin" \(.*1 MiB in images, 1 MiB in objects\)/);
+    await call('PUT', `${account}/versioned/kept`, 'bytes');
     t.is((await put('second')).status, 201);
 
     await leave('more', 280);

@@ -6,7 +6,6 @@ import { diskClasses } from '../../policy.ts';
 import { route } from '../route.ts';
 
 const Vitals = Type.Object({
-  isRecordDiskFull: Type.Optional(Type.Boolean()),
   atMs: Type.Number(),
   storageUsedBytes: Type.Number(),
   storageFreeBytes: Type.Number(),
