@@ -184,6 +184,10 @@ export const findingTable = {
     'A backup target is paused, and no other has a schedule',
     'Resume it with "shoal backup target set NAME --resume", or add another.',
   ),
+  BACKUP_BUCKET_UNMATCHED: warning(
+    'A target names a bucket that its last run did not find',
+    'Correct the list with "shoal backup target set NAME --bucket". A project is named by its id.',
+  ),
   BACKUP_UNREADABLE: warning(
     'A target does not answer, or has lost its newest backup',
     'Check the target, its mount and its credentials. Then run "shoal backup run".',

@@ -23,11 +23,12 @@ export interface RestoreRequest {
 
 export interface RestoreNote {
   /**
+   * damaged   the backup had it, but the target has lost some or all of it
    * missing   the backup lacks it
    * repaired  it disagreed with another record, or was in the middle of a change
    * changed   every restore changes it, because it belongs to the old hosts or could harm the old cluster
    */
-  readonly kind: 'missing' | 'repaired' | 'changed';
+  readonly kind: 'damaged' | 'missing' | 'repaired' | 'changed';
   /** Such as `server` or `port`. */
   readonly type: string;
   readonly id: string;

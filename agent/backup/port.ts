@@ -31,12 +31,18 @@ export interface Target extends TargetAccess {
   readonly exposedTo?: readonly string[];
 }
 
+export const patternsOf = (projectId: string, bucket: string): string[] => [
+  '*',
+  bucket,
+  `${projectId}/*`,
+  `${projectId}/${bucket}`,
+];
+
 export const isBucketChosen = (
   { buckets }: Pick<Target, 'buckets'>,
   projectId: string,
   bucket: string,
-): boolean =>
-  ['*', bucket, `${projectId}/*`, `${projectId}/${bucket}`].some((pattern) => buckets.includes(pattern));
+): boolean => patternsOf(projectId, bucket).some((pattern) => buckets.includes(pattern));
 
 export interface Targets {
   list(): Promise<Target[]>;

@@ -11,7 +11,7 @@ import { version } from './version.ts';
 
 export const openBackupRuns = (
   core: Core,
-  { disks, rewind }: Services,
+  { disks, rewind, objects }: Services,
   http: Api,
   { targets, archives }: { readonly targets: Targets; readonly archives: Archives },
 ): Runs => {
@@ -23,7 +23,7 @@ export const openBackupRuns = (
     judgeBy: chunks.content.judgeBy,
     captures: rewind.captures,
     sources: openSources(core),
-    rows: openClusterRows(core),
+    rows: openClusterRows(core, objects),
     clusterId: core.cluster.clusterId,
     async clusterFacts() {
       // A host that missed a rotation would leave the newest data key out.

@@ -2,6 +2,7 @@
  * `shoal init --from`: a new cluster of one host, with the keys and records of a backup. Only the storage core is opened
  * for the import, so no API, sweeper or collector sees the cloud before it is whole.
  */
+
 import { join } from 'node:path';
 import { hasCode, ShoalError } from '../../proto/error.ts';
 import {
@@ -12,12 +13,14 @@ import {
   withheldSettingsFile,
 } from '../../proto/restore.ts';
 import { isDrill, restoredRole } from '../backup/archive/lineage.ts';
+import { repairMarker } from '../backup/archive/marker.ts';
 import { openArchive } from '../backup/archive/open-archive.ts';
 import type { Archive, Manifest } from '../backup/archive/port.ts';
 import { chooseBackup } from '../backup/restore/choose-backup.ts';
 import { holderOf } from '../backup/restore/fetch-rest.ts';
 import { importBackup } from '../backup/restore/import-backup.ts';
 import { throttledMsMax } from '../backup/target/limits.ts';
+import { openStore } from '../backup/target/open-store.ts';
 import { writeFileAtomic } from '../base/atomic-file.ts';
 import { findKey } from '../cluster/settings/setting-key.ts';
 import { openAdminAccess } from '../identity/admin-access.ts';
@@ -150,7 +153,14 @@ export const restoreHost = async (
   const directory = options.data;
   const planned = planConfig(options);
   await requireStorageAddress(planned);
-  const archive = await openArchive(runtime, request.access, undefined, throttledMsMax);
+  const { access } = request;
+  const open = (): Promise<Archive> => openArchive(runtime, access, undefined, throttledMsMax);
+  const archive = await open().catch(async (thrown) => {
+    if (!hasCode(thrown, 'DAMAGED')) throw thrown;
+    say('The marker of the target is missing or damaged. Writing it again');
+    await repairMarker(openStore(runtime.clock, access), access.key, new AbortController().signal);
+    return open();
+  });
   const manifest = chooseBackup(await archive.backups(), request);
 
   using _lock = { [Symbol.dispose]: lockData(directory).release };

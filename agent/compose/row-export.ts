@@ -1,13 +1,19 @@
 /** The rows and settings of this cluster, for its backups. */
+
 import { openRowExport } from '../backup/records/export-rows.ts';
 import type { RowExport } from '../backup/records/port.ts';
 import { ClusterSettings } from '../cluster/settings/cluster-schema.ts';
 import type { Core } from './core.ts';
+import type { Services } from './services.ts';
 
-export const openClusterRows = ({ runtime, tables, settings }: Core): RowExport =>
+export const openClusterRows = (
+  { runtime, tables, settings }: Core,
+  { objects }: Services['objects'],
+): RowExport =>
   openRowExport({
     runtime,
     tables,
+    readObject: (row, signal) => objects.read(row, {}, { signal }),
     settings: () =>
       Object.fromEntries(
         Object.entries(settings.current()).filter(([name]) => name in ClusterSettings.properties),

@@ -14,6 +14,8 @@ export interface BucketRow {
   readonly sortKey: string;
   readonly row: unknown;
   readonly content?: Content;
+  /** The cluster has lost a part of this object. */
+  readonly isLost?: true;
 }
 
 /** An object's row, after the rows of its parts if it lists none itself. Undefined if a part is gone. */
@@ -47,9 +49,9 @@ async function* objectRows(
         break;
       }
       const now: ObjectRow | undefined = await objects.get(id, sortKey);
-      // With the same upload the part is lost, not replaced. The row is saved as it is, as broken as it is here.
+      // With the same upload the part is lost, not replaced.
       if (now?.upload === row.upload) {
-        yield { table, partitionKey: id, sortKey, row };
+        yield { table, partitionKey: id, sortKey, row, isLost: true };
         break;
       }
       row = now;

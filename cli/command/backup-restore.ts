@@ -95,7 +95,9 @@ const finish = async (command: Command, restore: ShownPick): Promise<void> => {
   const why =
     shown.status === 'cancelled'
       ? 'The restore was cancelled'
-      : 'Some items have failed. Run the command again to retry them';
+      : shown.items?.some(({ kind }) => kind === 'object')
+        ? 'Some objects are not restored. Another backup may have them'
+        : 'Some items have failed. Run the command again to retry them';
   throw new ShoalError(code, shown.error?.message ?? why);
 };
 

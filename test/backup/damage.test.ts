@@ -104,5 +104,6 @@ test('health says when the cloud has no backup or makes none', (t) => {
   t.is(codeAt(34, [manual, made]), undefined);
   t.is(codeAt(35, [manual, made]), 'BACKUP_MISSING');
   t.is(codeAt(0, [paused], [manual, made]), 'BACKUP_PAUSED');
+  t.is(codeAt(0, [{ ...paused, isReadOnly: true }], [manual, made]), undefined);
   t.is(codeAt(0, [paused], [daily, made]), undefined);
 });

@@ -1,6 +1,10 @@
 /** Restoring a bucket into a running cluster. */
+
 import { createHash, randomBytes } from 'node:crypto';
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
 import test from 'ava';
+import { dataName } from '../../agent/backup/archive/names.ts';
 import { packParts } from '../../agent/object/multipart/long-parts.ts';
 import { partContents } from '../../agent/object/multipart/part-contents.ts';
 import { partKey } from '../../agent/object/records.ts';
@@ -130,9 +134,8 @@ test('a bucket is never seen half made, and nothing is left of one that fails', 
   t.deepEqual([texts((await ok('GET', '/second')).xml, 'Key'), referenceCount()], [[], 8]);
   await ok('DELETE', '/second');
 
-  const start = world.fetchCount;
   world.before = async () => {
-    if (world.fetchCount >= start + 5) throw new ShoalError('DAMAGED', 'An object is altered');
+    throw new ShoalError('DAMAGED', 'An object is altered');
   };
   t.like(await restore(copy), { status: 'failed', error: { code: 'DAMAGED' } });
   t.deepEqual([(await s3.call('GET', '/second')).status, referenceCount()], [404, 8]);
@@ -148,4 +151,91 @@ test('a bucket is never seen half made, and nothing is left of one that fails', 
   await limit(16 * 20_000);
   t.like(await restore(copy), { status: 'succeeded' });
   t.is(referenceCount(), 16);
+});
+
+/** The container `films`, with one object of each kind that refers to another container. */
+const withFilms = async (t) => {
+  const rig = await openPickRig(t);
+  const swift = (method, path, { project = 'p1', body = undefined, ...headers } = {}) =>
+    fetch(`${rig.s3.swift.replace(/p1$/, project)}/${path}`, {
+      method,
+      body,
+      headers: { 'x-auth-token': `member:${project}`, ...headers },
+    });
+  const put = async (path, more?) => t.is((await swift('PUT', path, more)).status, 201);
+  const segments = [1, 2].map(() => randomBytes(150_000).toString('hex'));
+  await put('films_segments');
+  await put('old');
+  await put('films', { 'x-versions-location': 'old' });
+  for (const [index, body] of segments.entries()) await put(`films_segments/a/${index}`, { body });
+  await put('films/static?multipart-manifest=put', {
+    body: JSON.stringify([0, 1].map((index) => ({ path: `films_segments/a/${index}` }))),
+  });
+  await put('films/dynamic', { 'x-object-manifest': 'films_segments/a/' });
+  await put('films/link', { 'x-symlink-target': 'films/static' });
+  for (const body of ['first', 'second']) await put('films/note', { body });
+  await put('secret', { project: 'p2' });
+  await put('secret/key', { project: 'p2', body: 'theirs' });
+  await put('films/foreign', { 'x-symlink-target': 'secret/key', 'x-symlink-target-account': 'AUTH_p2' });
+  const read = async (path, project = 'p1') => {
+    const answer = await swift('GET', path, { project });
+    return answer.ok ? answer.text() : answer.status;
+  };
+  return { ...rig, swift, put, read, segments, manifest: await rig.backUp() };
+};
+const films = { kind: 'bucket', name: 'films' };
+
+test('large objects, links and old versions can be read under any name and in any project', async (t) => {
+  const { restore, swift, put, read, segments } = await withFilms(t);
+  const check = async (bucket, project = 'p1') => {
+    for (const name of ['static', 'dynamic', 'link'])
+      t.true((await read(`${bucket}/${name}`, project)) === segments.join(''), name);
+    await swift('DELETE', `${bucket}/note`, { project });
+    t.is(await read(`${bucket}/note`, project), 'first');
+    t.is(await read(`${bucket}/foreign`, project), 403);
+  };
+  const deleteFilms = async () => {
+    for (const name of ['/static', '/dynamic', '/link', '/foreign', '/note', '/note', ''])
+      await swift('DELETE', `films${name}`);
+  };
+  t.like(await restore({ ...films, as: 'copy' }), { status: 'succeeded' });
+  t.is(await read(''), 'copy\ncopy-old\ncopy_segments\nfilms\nfilms_segments\nold\n');
+  await deleteFilms();
+  t.deepEqual(
+    (await restore(films)).items.map(({ name }) => name),
+    ['old', 'films'],
+  );
+  await check('films');
+
+  await deleteFilms();
+  await swift('DELETE', 'films_segments/a/0');
+  await check('copy');
+  t.like(await restore(films), { status: 'succeeded' });
+  await check('films');
+
+  await put('films_segments', { project: 'p3' });
+  for (const [index, body] of [...segments, 'of p3'].entries())
+    await put(`films_segments/a/${index}`, { project: 'p3', body });
+  t.like(await restore({ ...films, into: 'p3' }, 'admin:p0'), { status: 'succeeded' });
+  await check('films', 'p3');
+});
+
+test('a damaged bucket gives what is intact and names the rest, and no large object reads short', async (t) => {
+  const { restore, read, segments, home, manifest, folder, call } = await withFilms(t);
+  const archive = await home.archives.open(home.target);
+  const list = (await Array.fromAsync(archive.parts(manifest))).find(
+    ({ kind, items }) => kind === 'chunks' && items > 1,
+  );
+  const [{ place }] = await Array.fromAsync(archive.readPart('c1', list));
+  rmSync(join(folder, dataName('c1', place.object)));
+  const { status, items } = await restore({ ...films, as: 'copy' });
+  t.is(status, 'incomplete');
+  t.deepEqual(
+    items.filter((item) => item.status === 'failed').map(({ name }) => name),
+    ['copy_segments/a/0', 'copy/dynamic', 'copy/static'],
+  );
+  t.true((await read('copy_segments/a/1')) === segments[1]);
+  t.deepEqual([await read('copy/note'), await read('copy/dynamic')], ['second', 404]);
+  t.regex((await call('POST', '/restores', { ...films, as: 'copy' })).text, /only in part/);
+  t.deepEqual((await home.checks.get('t1')).damagedIds, [manifest.id]);
 });

@@ -2,15 +2,7 @@
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import {
-  existsSync,
-  globSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
+import { existsSync, globSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import {
@@ -184,7 +176,7 @@ test.serial('restore: a cloud of three hosts is backed up', async (t) => {
 });
 
 test.serial(
-  'restore: a wrong key and a missing object are refused, and leave the directory empty',
+  'restore: a wrong key is refused, and a missing object or marker is named and spares the rest',
   async (t) => {
     const data = join(directory, 'refused');
     const init = async (...more) =>
@@ -194,11 +186,15 @@ test.serial(
     t.regex((await init('--stopped')).err, /--stopped needs --from/);
     const [largest] = filesAtTarget();
     renameSync(largest, join(directory, 'aside'));
-    const { status, err } = await init(...from);
+    t.false(existsSync(data));
+    rmSync(join(target, 'shoal-archive.json'));
+    const { status, out, err } = await init(...from);
     renameSync(join(directory, 'aside'), largest);
-    t.not(status, 0);
-    t.regex(err, /missing/);
-    t.deepEqual(readdirSync(data), []);
+    t.is(status, 0, err);
+    t.regex(
+      out,
+      /ONLY THE INTACT PART.*DAMAGED at the target:\n {2}(image random|volume|object \w+\/photos\/parts)/s,
+    );
   },
 );
 
@@ -230,6 +226,8 @@ test.serial(
       ['changed backup target'],
     );
     t.regex(await restored.finding('RESTORE_DAMAGED'), /1 chunks/);
+    await restored.finding('They belong to');
+    await restored.finding('BACKUP_PAUSED');
     writeFileSync(largest, good);
     await checkData(t, restored);
     await restored.finding('RESTORE_', false);

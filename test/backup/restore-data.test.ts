@@ -1,4 +1,5 @@
 /** What a backup reads of a running store, and how a restored cluster gets its data. */
+
 import { randomBytes } from 'node:crypto';
 import { renameSync } from 'node:fs';
 import test from 'ava';
@@ -7,22 +8,50 @@ import { openRowExport } from '../../agent/backup/records/export-rows.ts';
 import { openBackupSource } from '../../agent/backup/restore/backup-source.ts';
 import { startFetchRest } from '../../agent/backup/restore/fetch-rest.ts';
 import { openPendingChunks } from '../../agent/backup/restore/pending-chunks.ts';
+import { clusterStoreName } from '../../agent/image/store/port.ts';
 import { shardOf } from '../../agent/table/transaction/keys.ts';
 import { fakeRuntime } from '../fake/http.ts';
 import { fakeTables } from '../fake/tables.ts';
 import { until } from '../until.ts';
 import { filesIn, large, openCluster, signal, temporaryFolder } from './archive/rig.ts';
 
-test('export: a transaction counts only once it has committed', async (t) => {
+const openExport = () => {
   const [fake, opened] = [fakeTables(), new Map()];
   const tableOf = (name) => opened.get(name) ?? opened.set(name, fake.registers({ name })).get(name);
-  const tables = { declared: (name) => ({ table: tableOf(name) }), partitionKeys: async () => new Map() };
+  const tables = {
+    declared: (name) => ({ table: tableOf(name) }),
+    partitionKeys: async () => new Map([['image', ['all']]]),
+  };
+  return { tableOf, rows: openRowExport({ runtime: fakeRuntime(), tables, settings: () => ({}) }) };
+};
+
+test('export: volume backups and images in outside stores say where their data is', async (t) => {
+  const { tableOf, rows } = openExport();
+  const value = { archive: { folder: { projectId: 'p1', container: 'volumebackups' } } };
+  await tableOf('block-storage.backup').change('0', 'b', () => ({ committed: { value }, intent: null }));
+  for (const store of ['far', clusterStoreName])
+    await tableOf('image').change('all', store, () => ({
+      id: store,
+      name: 'os',
+      data: {},
+      locations: [{ store, key: 'k' }],
+    }));
+  t.deepEqual(
+    (await Array.fromAsync(rows.exportRows({ kind: 'records' }, signal))).flatMap(({ needs }) => needs),
+    [
+      { what: 'the volume backups', bucket: { projectId: 'p1', name: 'volumebackups' } },
+      { what: 'the data of image "os" (far)' },
+    ],
+  );
+});
+
+test('export: a transaction counts only once it has committed', async (t) => {
+  const { tableOf, rows } = openExport();
   for (const state of ['pending', 'committed']) {
     await tableOf('network.transaction').change(shardOf(state), state, () => ({ state }));
     const intent = { transactionId: state, next: { value: 'new' } };
     await tableOf('network.port').change('0', state, () => ({ committed: { value: 'old' }, intent }));
   }
-  const rows = openRowExport({ runtime: fakeRuntime(), tables, settings: () => ({}) });
   const saved = await Array.fromAsync(
     rows.exportRows({ kind: 'records' }, signal),
     ({ saved }) => `${saved.sortKey} ${saved.row}`,

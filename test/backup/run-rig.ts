@@ -76,10 +76,10 @@ const fakeCloud = () => {
       resources.set(id, { kind, chunks: [], volumeIds: [], ...more });
       await addChunks(id, chunkCount);
     },
-    async putObject(bucket: string, name: string) {
+    async putObject(bucket: string, name: string, needs = []) {
       const objects = buckets.get(bucket) ?? new Map();
       const [old, user] = [objects.get(name), randomBytes(8).toString('hex')];
-      buckets.set(bucket, objects.set(name, { user, content: await store(user) }));
+      buckets.set(bucket, objects.set(name, { user, needs, content: await store(user) }));
       if (old) await content.release(old.content, old.user);
       return objects.get(name).content.chunks[0].id;
     },
@@ -125,7 +125,7 @@ const fakeCloud = () => {
         async *exportRows({ kind, name }) {
           if (kind === 'records') yield { saved: { table: 'flavor', sortKey: '1', row: {} }, pieces: [] };
           for (const [sortKey, row] of [...(buckets.get(name) ?? [])])
-            yield { saved: { table: 'object', sortKey, row }, pieces: row.content.chunks };
+            yield { saved: { table: 'object', sortKey, row }, pieces: row.content.chunks, needs: row.needs };
         },
       },
     },

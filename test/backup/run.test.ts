@@ -284,6 +284,26 @@ test.serial('a run sends again what a host with a slow clock found altered', asy
   t.deepEqual((await rig.readBack((await rig.run()).id)).found.data.chunks, rig.chunkIdsOf('data'));
 });
 
+test.serial(
+  'a bucket brings what it refers to in its project, and the run names what it leaves out',
+  async (t) => {
+    const rig = await openRig(t, { target: { buckets: ['films', 'typo'] } });
+    const need = (name, projectId = 'p1') => ({ what: 'links', bucket: { projectId, name } });
+    await rig.putObject('films', 'a', [need('segments'), need('gone'), need('secret', 'p2')]);
+    await rig.putObject('segments', 'a', [need('deeper')]);
+    await rig.putObject('deeper', 'a', [need('segments'), need('films')]);
+    await rig.putObject('secret', 'a');
+    const { id, status, notes } = await rig.run();
+    t.is(status, 'succeeded');
+    t.deepEqual(Object.keys((await rig.readBack(id)).found), ['deeper', 'films', 'segments', 'records']);
+    t.deepEqual(notes, [
+      'No bucket matches --bucket "typo"',
+      'Not in the backup: links in bucket "secret" of project p2. Choose that bucket with --bucket',
+    ]);
+    await hasFindings(rig.hosts[0], 'BACKUP_BUCKET_UNMATCHED');
+  },
+);
+
 test.serial('a run that hangs can be cancelled, and otherwise ends by itself', async (t) => {
   const rig = await openRig(t);
   await rig.add('server', 'web', 1);

@@ -300,3 +300,11 @@ test('health: hosts that the newest layout has dropped still count while an olde
   t.regex(findings[0], /no quorum without shoal-2.* shoal-3/);
   t.regex(findings.join('\n'), /layout 4 cannot finish without shoal-2.* shoal-3/);
 });
+
+test('health: a cloud without a backup target is green, with advice', async (t) => {
+  t.like(await health(all({ checks: [clusterFinding('BACKUP_NO_TARGET', 'No target')] })), {
+    status: 'green',
+    findings: [],
+    advice: [{ text: 'No target' }],
+  });
+});

@@ -80,13 +80,7 @@ export const archiveIn = ({ clock }: Pick<Runtime, 'clock'>, store: SealedStore)
     hold: (manifest, holder, signal = never()) => holds.hold(manifest, holder, signal),
     heldBy: (holder, signal = never()) => holds.heldBy(holder, signal),
     release: (holder, signal = never()) => holds.release(holder, signal),
-    async checkPresent(clusterId, chunks, signal = never()) {
-      const faultAt = await takeInventory(store, clusterId, signal);
-      for await (const { place } of chunks) {
-        const fault = faultAt(place);
-        if (fault) throw damaged(store, dataName(clusterId, place.object), fault);
-      }
-    },
+    inventory: (clusterId, signal = never()) => takeInventory(store, clusterId, signal),
     async backup(clusterId, id, signal = never()) {
       const manifest = await getManifest(store, manifestName(clusterId, id), signal);
       if (!manifest) throw noBackup(store, id);

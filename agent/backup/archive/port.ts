@@ -106,12 +106,8 @@ export interface Archive {
   ): AsyncIterable<Item>;
   /** A chunk's bytes as they were put, with one request unless it needs the spare. They are the caller's. */
   getChunk(clusterId: string, chunk: Pick<StoredChunk, 'place'>, signal?: AbortSignal): Promise<Uint8Array>;
-  /** Throws DAMAGED for the first chunk whose object is missing or too short. It lists the folder, and reads no data. */
-  checkPresent(
-    clusterId: string,
-    chunks: AsyncIterable<Pick<StoredChunk, 'place'>>,
-    signal?: AbortSignal,
-  ): Promise<void>;
+  /** Tells which objects are missing, too short or archived. It lists the folder, and reads no data. */
+  inventory(clusterId: string, signal?: AbortSignal): Promise<(place: Place) => string | undefined>;
   /**
    * Keeps every cluster's prune from removing a backup's data for at least two days. A restore calls it before it reads, and
    * again at least daily; further calls on one day write nothing. It writes only to the folder of `holder.clusterId`.

@@ -13,8 +13,18 @@ import type { Target } from '../port.ts';
 import { isOwnBackup } from './find-backup.ts';
 import { failuresMax, holdEveryMs, progressEveryMs } from './limits.ts';
 import type { PickParts, Work } from './parts.ts';
-import { copyKey, type Failure, itemKey, type Job, jobs, type Pending, type Restore } from './records.ts';
+import {
+  copyKey,
+  type Failure,
+  itemKey,
+  type Job,
+  jobs,
+  ownCopyKey,
+  type Pending,
+  type Restore,
+} from './records.ts';
 import { restoreSubject } from './restore-subject.ts';
+import { bucketKey } from './saved-bucket.ts';
 import { settle } from './settle.ts';
 import { failureOf, openSource, patiently, TargetError } from './source.ts';
 
@@ -137,10 +147,7 @@ export const runAttempt = async (
     const own: Writable<Pending> = { items: [], made: [], name, failure: null };
     const include = async (kind: string, saved: Saved): Promise<{ id: string; notes: string[] }> => {
       await save();
-      const [newId, notes] = [
-        await remember(copyKey(saved.id, restore.kind === 'project' ? null : restore.as), false),
-        [],
-      ];
+      const [newId, notes] = [await remember(ownCopyKey(restore, saved.id), false), []];
       own.items = [...own.items, itemOf(kind, saved, { status: 'restored', newId, notes })];
       return { id: newId, notes };
     };
@@ -240,7 +247,8 @@ export const runAttempt = async (
     return signal.aborted
       ? { atMs, status: 'cancelled', failure: null }
       : { atMs, status: 'failed', failure };
-  failure = listed.find(({ kind }) => kind === restore.kind)?.failure ?? null;
+  const subjectId = restore.kind === 'bucket' ? bucketKey(restore.subject) : restore.subject.id;
+  failure = listed.find((each) => each.kind === restore.kind && each.id === subjectId)?.failure ?? null;
   if (failure) return { atMs, status: 'failed', failure };
   return {
     atMs,

@@ -26,3 +26,7 @@ export const removalMs = 2 * minuteMs;
 /** Requests that read backups: on one host at a time, and waiting behind another of the same project. */
 export const lookupsMax = 4;
 export const lookupsWaitingMax = 16;
+/** Objects of one bucket that a restore lists as failed. One more item stands for the rest. */
+export const lostNamesMax = 1_000;
+/** Other containers that are restored with one bucket. */
+export const referredMax = 10_000;

@@ -92,6 +92,8 @@ export interface CopyRow {
   readonly id: string;
   readonly restoreId: string;
   readonly backupId: string;
+  /** A bucket that lacks objects. */
+  readonly isPartial?: true;
 }
 
 export const restores = indexedCollection('restore', ({ projectId }: Restore) => ({ project: projectId }));
@@ -100,6 +102,10 @@ export const jobs = indexedCollection('job', ({ projectId }: Job) => ({ project:
 export const itemKey = ({ kind, id }: Pick<PickedItem, 'kind' | 'id'>): string => `${kind}/${id}`;
 /** No name holds a NUL. */
 export const copyKey = (savedId: string, as: string | null = null): string => `${savedId}\0${as ?? ''}`;
+
+/** The key of a copy that this restore makes. */
+export const ownCopyKey = ({ kind, as }: Restore, savedId: string): string =>
+  copyKey(savedId, kind === 'project' ? null : as);
 
 export interface PickRecords {
   readonly store: Store;

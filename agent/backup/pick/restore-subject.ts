@@ -10,13 +10,20 @@ import { type NetworkRestore, openNetworkRestore } from '../../network/restore/s
 import type { VolumeItem } from '../items.ts';
 import { bucketListTable } from '../records/export-rows.ts';
 import type { PickParts, Work } from './parts.ts';
-import { copyKey, type Restore } from './records.ts';
-import { bucketKey, restoreBucket } from './restore-bucket.ts';
+import { copyKey, itemKey, type Restore } from './records.ts';
+import { restoreBucket } from './restore-bucket.ts';
 import { restoreServer } from './restore-server.ts';
 import { readItem, restoreVolume } from './restore-volume.ts';
+import { bucketKey } from './saved-bucket.ts';
 import { projectIn, readProject, type SavedProject } from './saved-project.ts';
 import { findOwned } from './settle.ts';
 import { type Entry, TargetError } from './source.ts';
+
+const partialCopy = (name: string): ShoalError =>
+  new ShoalError(
+    'CONFLICT',
+    `The bucket ${JSON.stringify(name)} was restored only in part, and a restore overwrites nothing. Delete it, or restore it under another name with --as`,
+  );
 
 /**
  * The copy that an equal restore has made, if there is one. Throws CONFLICT if the original or a copy from another
@@ -24,7 +31,14 @@ import { type Entry, TargetError } from './source.ts';
  */
 export const findEarlierCopy = async (
   parts: PickParts,
-  { kind, subject, as, projectId, backup }: Pick<Restore, 'kind' | 'subject' | 'as' | 'projectId' | 'backup'>,
+  {
+    id: restoreId,
+    kind,
+    subject,
+    as,
+    projectId,
+    backup,
+  }: Pick<Restore, 'id' | 'kind' | 'subject' | 'as' | 'projectId' | 'backup'>,
 ): Promise<string | undefined> => {
   const copy = await parts.records.copies.get(
     projectId,
@@ -37,6 +51,7 @@ export const findEarlierCopy = async (
     kind === 'bucket'
       ? (await parts.objects.containers.find(projectId, name))?.id
       : ((copy && (await owned(copy.id))) ?? (as === null ? await owned(subject.id) : undefined));
+  if (copy?.isPartial && copy.id === existingId && copy.restoreId !== restoreId) throw partialCopy(name);
   if (existingId === undefined || (existingId === copy?.id && copy.backupId === backup.id)) return existingId;
   const why = existingId === copy?.id ? `was restored from backup ${copy.backupId} already` : 'exists';
   throw new ShoalError(
@@ -98,7 +113,9 @@ const restoreData = async (work: Work, network: NetworkRestore): Promise<void> =
     const { status } = await unlessOwned(work, 'server', entry, () =>
       restoreServer(work, network, entry, null),
     );
-    if (status === 'failed') failedServers.add(entry.id);
+    const listed = await work.parts.records.items.get(work.restore.id, itemKey(entry));
+    // Another try cannot help a damaged server, and its volumes may be intact.
+    if (status === 'failed' && listed?.failure?.code !== 'DAMAGED') failedServers.add(entry.id);
   }
   for (const entry of of('volume'))
     await unlessOwned(work, 'volume', entry, async () =>
@@ -111,7 +128,11 @@ const restoreData = async (work: Work, network: NetworkRestore): Promise<void> =
   for (const entry of of('bucket')) {
     const found = await work.parts.objects.containers.find(work.projectId, entry.name);
     await (found
-      ? work.item('bucket', { ...entry, id: bucketKey(entry) }, async () => exists(found.id))
+      ? work.item('bucket', { ...entry, id: bucketKey(entry) }, async () => {
+          const copy = await work.parts.records.copies.get(work.projectId, copyKey(bucketKey(entry)));
+          if (copy?.isPartial && copy.id === found.id) throw partialCopy(entry.name);
+          return exists(found.id);
+        })
       : restoreBucket(work, entry, null));
   }
 };

@@ -1,11 +1,13 @@
 /** One backup as a restore reads it. Its errors are fit for tenants: what the target said is kept apart, for admins. */
+
 import { asShoalError, type ErrorCode, ShoalError } from '../../../proto/error.ts';
 import { boundedMap } from '../../base/bounded-map.ts';
 import { gate } from '../../chunk/pacing/gate.ts';
 import type { ReadSavedChunk } from '../../flow/restoring.ts';
 import { hideHostPaths } from '../../http/host-paths.ts';
 import type { Runtime } from '../../runtime/ports.ts';
-import type { Archive, Manifest, PartRef, Place, StoredChunk } from '../archive/port.ts';
+import { type ObjectFilter, objectFilter } from '../archive/object-filter.ts';
+import type { Archive, Manifest, OnDamage, PartRef, Place, StoredChunk } from '../archive/port.ts';
 import { outageMs, placesKeptMax, retryMs } from './limits.ts';
 import type { Failure } from './records.ts';
 
@@ -73,7 +75,7 @@ export interface Source {
   readonly manifest: Manifest;
   /** Of one project or of all, and the cloud's records. */
   entries(projectId?: string): Promise<Entry[]>;
-  read<Item>(part: PartRef): AsyncIterable<Item>;
+  read<Item>(part: PartRef, onDamage?: OnDamage): AsyncIterable<Item>;
   fetch(chunk: Pick<StoredChunk, 'place'>): Promise<Uint8Array>;
   /** For the chunks that a `chunks` part lists. Fastest in the order of that list. */
   chunkReader(list: PartRef): ReadSavedChunk;
@@ -105,8 +107,8 @@ export const openSource = (
       yield result.value;
     }
   }
-  const read = <Item>(part: PartRef): AsyncGenerator<Item, void> =>
-    resumed(() => archive.readPart<Item>(clusterId, part, signal));
+  const read = <Item>(part: PartRef, onDamage?: OnDamage): AsyncGenerator<Item, void> =>
+    resumed(() => archive.readPart<Item>(clusterId, part, signal, onDamage));
   const fetch: Source['fetch'] = (chunk) => at(() => archive.getChunk(clusterId, chunk, signal));
   const damaged = (what: string): TargetError =>
     new TargetError(new ShoalError('DAMAGED', `Backup ${manifest.id} lacks ${what}`));
@@ -131,14 +133,22 @@ export const openSource = (
     chunkReader(list) {
       const places = boundedMap<string, Place>(placesKeptMax);
       const turn = gate(1);
-      let listed = read<StoredChunk>(list);
+      const readList = (): AsyncGenerator<StoredChunk, void> => read(list, () => {});
+      let listed = readList();
+      /** What is left of a damaged list, so that it is not searched again for each chunk that it has lost. */
+      let left: ObjectFilter | undefined;
       const find = async (id: string): Promise<Place> => {
-        for (let ends = 0; ends < 2; ) {
+        for (let ends = 0; ends < 2 && (left?.has(id) ?? true); ) {
           const place = places.get(id);
           if (place) return place;
           const { value } = await listed.next();
           if (value) places.set(value.id, value.place);
-          else [listed, ends] = [read<StoredChunk>(list), ends + 1];
+          else [listed, ends] = [readList(), ends + 1];
+        }
+        if (!left) {
+          const ids = objectFilter();
+          for await (const chunk of readList()) ids.add(chunk.id);
+          left = ids;
         }
         throw damaged(`chunk ${id}`);
       };

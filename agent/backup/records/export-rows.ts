@@ -1,10 +1,13 @@
 /** Reads the rows of a backup from the running cluster. */
+
 import assert from 'node:assert/strict';
 import type { Content } from '../../chunk/port.ts';
-import { usedBlobs } from '../../image/blobs.ts';
+import { clusterKeyOf, usedBlobs } from '../../image/blobs.ts';
 import { manifestBlobKey } from '../../image/manifest.ts';
 import type { ImageRow } from '../../image/records.ts';
+import type { ObjectRow } from '../../object/object-row.ts';
 import { openRecords as openObjectRecords } from '../../object/records.ts';
+import { referencesOf } from '../../object/references.ts';
 import { bucketRows } from '../../object/saved-bucket.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import type { DeclaredTables, Entry, Registers, Rows, Tables } from '../../table/port.ts';
@@ -12,7 +15,8 @@ import { reopened } from '../../table/reopened.ts';
 import { walkRows } from '../../table/rows/walk-rows.ts';
 import { type Cell, Cells } from '../../table/transaction/cells.ts';
 import { shards } from '../../table/transaction/keys.ts';
-import type { ExportedRow, RowExport, SavedRow } from './port.ts';
+import type { BackupRecord } from '../../volume/records.ts';
+import type { ExportedRow, Need, RowExport, SavedRow } from './port.ts';
 import { savedTables } from './saved-tables.ts';
 
 /** Rows of images and servers can have a megabyte. */
@@ -28,18 +32,31 @@ export interface ExportParts {
   readonly tables: Tables & DeclaredTables;
   /** The cluster-wide settings that are in effect, by name. */
   settings(): Readonly<Record<string, unknown>>;
+  /** For the manifests of large objects. */
+  readObject(row: ObjectRow, signal: AbortSignal): AsyncIterable<Uint8Array>;
 }
 
 /** The chunks that a row keeps alive. */
 export const contentOf = ({ table, row }: SavedRow): Content | undefined =>
   table === 'image-manifest' || table === 'server-base' ? (row as { content: Content }).content : undefined;
 
+const needsOfRecord = ({ table, row }: SavedRow): Need[] => {
+  const folder = table === 'block-storage.backup' && (row as BackupRecord).archive?.folder;
+  if (folder)
+    return [{ what: 'the volume backups', bucket: { projectId: folder.projectId, name: folder.container } }];
+  const image = row as ImageRow;
+  return table === 'image' && image.status !== 'deleted' && image.data && clusterKeyOf(image) === undefined
+    ? [{ what: `the data of image ${JSON.stringify(image.name ?? '')} (${image.id})` }]
+    : [];
+};
+
 const exported = (saved: SavedRow, content = contentOf(saved)): ExportedRow => ({
   saved,
   pieces: content?.kind === 'chunks' ? content.chunks : [],
+  needs: needsOfRecord(saved),
 });
 
-export const openRowExport = ({ runtime, tables, settings }: ExportParts): RowExport => {
+export const openRowExport = ({ runtime, tables, settings, readObject }: ExportParts): RowExport => {
   const opened = reopened(tables);
   const tableOf = (name: string): Rows<unknown> | Registers<unknown> => {
     const found = tables.declared(name);
@@ -99,9 +116,14 @@ export const openRowExport = ({ runtime, tables, settings }: ExportParts): RowEx
     async *exportRows(scope, signal) {
       if (scope.kind === 'records') return yield* records(signal);
       const rows = bucketRows(openObjectRecords(opened), scope.projectId, scope.name);
-      for await (const { content, ...saved } of rows) {
+      for await (const { content, isLost = false, ...saved } of rows) {
         signal.throwIfAborted();
-        yield exported(saved, content);
+        const references = await referencesOf(scope.projectId, saved, (row) => readObject(row, signal));
+        const needs = references.map(({ project, container }) => ({
+          what: `what bucket ${JSON.stringify(scope.name)} refers to`,
+          bucket: { projectId: project, name: container },
+        }));
+        yield { ...exported(saved, content), needs, isLost };
       }
     },
   };

@@ -16,10 +16,21 @@ export interface SavedRow {
   readonly row: unknown;
 }
 
+/** Data that a row names and does not hold. */
+export interface Need {
+  /** For people, such as `the volume backups`. */
+  readonly what: string;
+  /** Absent: it is outside the cluster. */
+  readonly bucket?: { readonly projectId: string; readonly name: string };
+}
+
 export interface ExportedRow {
   readonly saved: SavedRow;
   /** The chunks that the row needs. They may be released at any time after the row was read. */
   readonly pieces: readonly Piece[];
+  readonly needs?: readonly Need[];
+  /** The cluster has lost some of its data. */
+  readonly isLost?: boolean;
 }
 
 export interface RowExport {

@@ -2,6 +2,7 @@
  * Fetches the data that no read has asked for, and reports the progress. The hosts share the shards of the pending rows,
  * and a row goes when its chunk is stored, so the work resumes anywhere.
  */
+
 import { asShoalError, hasCode } from '../../../proto/error.ts';
 import { type CheckResult, clusterFinding } from '../../../proto/finding.ts';
 import { hourMs, MiB, minuteMs, secondMs } from '../../../proto/units.ts';
@@ -16,7 +17,9 @@ import { shards } from '../../table/transaction/keys.ts';
 import { ownShards } from '../../table/transaction/own-shards.ts';
 import type { Holder } from '../archive/port.ts';
 import type { BackupSource } from './backup-source.ts';
+import { damageNotes } from './damage-notes.ts';
 import { damagedPartition, type PendingChunks, type RestoreSource } from './pending-chunks.ts';
+import { subjectOf } from './report-text.ts';
 
 const periodMs = 2 * secondMs;
 const pageRows = 16;
@@ -29,6 +32,8 @@ const bootMs = 3 * minuteMs;
 const readQuietMs = 5 * secondMs;
 /** The target may have been repaired. */
 const retryDamagedMs = minuteMs;
+/** Health names so many of the resources that need damaged chunks. The log has all. */
+const namedMax = 10;
 const holdEveryMs = hourMs;
 
 export const holderOf = (clusterId: string): Holder => ({ clusterId, id: 'restore' });
@@ -57,6 +62,7 @@ export const startFetchRest = (parts: FetchParts): FetchRest => {
   const startedMs = nowMs();
   const reads = { published: 0, bytes: 0, changedMs: startedMs };
   let retriedMs = startedMs;
+  let named = { chunks: 0, text: '' };
   let isBooting = true;
   let findings: CheckResult[] = [];
 
@@ -97,12 +103,30 @@ export const startFetchRest = (parts: FetchParts): FetchRest => {
         ? [
             clusterFinding(
               'RESTORE_DAMAGED',
-              `${damaged.rows} chunks (${inMiB(damaged.weight)}) of backup ${from.backupId} are missing or altered at the target`,
+              `${damaged.rows} chunks (${inMiB(damaged.weight)}) of backup ${from.backupId} are missing or altered at the target${named.text}`,
             ),
           ]
         : []),
     ];
     return periodMs;
+  };
+
+  const nameDamaged = async (signal: AbortSignal): Promise<number> => {
+    const from = await source.current();
+    if (!from?.access) return hourMs;
+    const { rows: chunks } = await pending.rows.tally(damagedPartition);
+    if (chunks === named.chunks) return periodMs;
+    const archive = await source.archive();
+    const manifest =
+      (await archive.heldBy(holder, signal)) ?? (await archive.backup(from.clusterId, from.backupId, signal));
+    const all = await Array.fromAsync(damageNotes(archive, manifest, pending, signal), subjectOf);
+    for (const what of all) runtime.log.error('restored data is damaged', { what });
+    const more = all.length > namedMax ? `, and ${all.length - namedMax} more that the log names` : '';
+    named = {
+      chunks,
+      text: all.length > 0 ? `. They belong to ${all.slice(0, namedMax).join(', ')}${more}` : '',
+    };
+    return retryDamagedMs;
   };
 
   const hold = async (signal: AbortSignal): Promise<void> => {
@@ -152,6 +176,7 @@ export const startFetchRest = (parts: FetchParts): FetchRest => {
       { runtime, reconcile: hold },
       { name: 'restore hold', periodMs: holdEveryMs, backoffPeriodsMax: 1 },
     ),
+    startReconciler({ runtime, reconcile: nameDamaged }, { name: 'restore damage', periodMs }),
     startReconciler({ runtime, reconcile: watch }, { name: 'restore progress', periodMs }),
     startReconciler({ runtime, reconcile: fetchAll }, { name: 'restore', periodMs, backoffPeriodsMax: 4 }),
   ];

@@ -3,6 +3,7 @@
 import { ShoalError } from '../../../proto/error.ts';
 import type { DiskClass } from '../../../proto/policy.ts';
 import type { RestoreReport } from '../../../proto/restore.ts';
+import { boundedMap } from '../../base/bounded-map.ts';
 import { mapLimit } from '../../base/map-limit.ts';
 import type { Claim, Content, ContentStore } from '../../chunk/port.ts';
 import { chunkUser as serverChunkUser } from '../../compute/server/base-images.ts';
@@ -11,24 +12,33 @@ import type { DiskCatalog } from '../../disk/port.ts';
 import { RestoreDraft } from '../../flow/restore-draft.ts';
 import { imageTable } from '../../image/records.ts';
 import { policyOf } from '../../object/container/policy.ts';
+import type { ObjectFacts } from '../../object/object-row.ts';
 import { type ContainerRow, openRecords as openObjectRecords } from '../../object/records.ts';
+import { dynamicSegments, hasFacts, lostContainer, renameDynamic } from '../../object/references.ts';
 import { restoreBucketRow } from '../../object/restore-bucket.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import type { Tables } from '../../table/port.ts';
 import type { Cell } from '../../table/transaction/cells.ts';
 import { shards } from '../../table/transaction/keys.ts';
+import { damageOf } from '../archive/damage.ts';
+import { seenPlacesMax } from '../archive/limits.ts';
 import type { Archive, Manifest, PartRef, StoredChunk, TargetAccess } from '../archive/port.ts';
 import type { DisksItem, VolumeItem } from '../items.ts';
 import { bucketListTable, contentOf, settingsTable } from '../records/export-rows.ts';
 import type { SavedRow } from '../records/port.ts';
 import { savedTables } from '../records/saved-tables.ts';
+import { archivedFault } from '../target/port.ts';
+import { damageNotes } from './damage-notes.ts';
 import type { PendingChunks } from './pending-chunks.ts';
 import { type Captured, type CapturedServer, planRestore } from './plan-restore.ts';
 import { type RestoredSettings, restoreSettings, restoreTargets } from './restore-settings.ts';
+import { type Survey, type SurveyedBucket, surveyParts } from './survey-parts.ts';
 
 /** Writes in flight share a commit. */
 const rowsAtOnce = 64;
 const partsAtOnce = 8;
+/** The place of a chunk whose list is lost. No target has this object. */
+const nowhere = { object: '0'.repeat(32), offset: 0 };
 
 export interface ImportParts {
   readonly runtime: Runtime;
@@ -70,16 +80,44 @@ const each = async <Item>(
   await flush();
 };
 
-const damaged = ({ manifest }: Import, why: string): ShoalError =>
-  new ShoalError('DAMAGED', `Cannot restore backup ${manifest.id}: ${why}`);
+/** Its reads fail, and health shows it. Another list may have had a good place for it. */
+const addDamaged = async ({ pending }: Import, chunk: StoredChunk): Promise<void> => {
+  if (await pending.get(chunk)) return;
+  await pending.add(chunk);
+  await pending.markDamaged(chunk);
+};
+
+const addPending = async (work: Import, lists: readonly PartRef[]): Promise<void> => {
+  const { archive, pending, manifest } = work;
+  const faultAt = await archive.inventory(manifest.clusterId);
+  async function* chunks(): AsyncGenerator<StoredChunk, void> {
+    for (const list of lists)
+      yield* archive.readPart<StoredChunk>(manifest.clusterId, list, undefined, () => {});
+  }
+  let hasFaults = false;
+  await each(chunks(), async (chunk) => {
+    if (faultAt(chunk.place)) hasFaults = true;
+    else await pending.add(chunk);
+  });
+  if (!hasFaults) return;
+  // A listing may omit an object. It also shows thawed ones as archived, and one read stands for all of those.
+  const reads = boundedMap<string, Promise<unknown>>(seenPlacesMax);
+  await each(chunks(), async (chunk) => {
+    const fault = faultAt(chunk.place);
+    if (!fault) return;
+    const key = fault === archivedFault ? fault : chunk.place.object;
+    if (!reads.has(key)) reads.set(key, damageOf(archive.getChunk(manifest.clusterId, chunk)));
+    await ((await reads.get(key)) ? addDamaged(work, chunk) : pending.add(chunk));
+  });
+};
 
 const retainer =
   (work: Import) =>
   async (content: Content | undefined, user: string, claim?: Claim, diskClass?: DiskClass): Promise<void> => {
     if (content?.kind !== 'chunks') return;
-    await each(content.chunks, async (piece) => {
-      if (!(await work.pending.get(piece))) throw damaged(work, `it lacks chunk ${piece.id} of ${user}`);
-    });
+    await each(content.chunks, (piece) =>
+      addDamaged(work, { ...piece, place: { ...nowhere, bytes: piece.length } }),
+    );
     await work.content.retain(content, user, claim, diskClass);
     await work.content.keep(user);
   };
@@ -142,17 +180,28 @@ const writeStreamed = (work: Import, part: PartRef, serverIds: ReadonlySet<strin
 };
 
 /** Resolves with the number of objects. */
-const writeBucket = async (work: Import, part: PartRef): Promise<number> => {
+const writeBucket = async (
+  work: Import,
+  { project, container, rows }: SurveyedBucket,
+  { buckets }: Survey,
+  draft: RestoreDraft,
+): Promise<number> => {
   const parts = { records: openObjectRecords(work.tables), retain: retainer(work) };
-  const bucket = { project: part.projectId ?? '', container: part.resourceId ?? '', policy: policyOf({}) };
+  const bucket = { project, container, policy: policyOf({}) };
   let objects = 0;
   const write = (saved: SavedRow): Promise<void> => {
     // The container's row comes first.
     if (saved.table === 'object-container') bucket.policy = policyOf(saved.row as ContainerRow);
     if (saved.table === 'object') objects += 1;
-    return restoreBucketRow(parts, bucket, saved);
+    const facts = saved.row as ObjectFacts;
+    const segments = hasFacts(saved.table) && dynamicSegments(facts);
+    if (!segments || !buckets.get(`${project}/${segments.container}`)?.isSalvaged)
+      return restoreBucketRow(parts, bucket, saved);
+    const id = `${project}/${container}/${saved.sortKey.split('\0')[0]}`;
+    draft.note('damaged', 'object', { id }, 'Some of its segments may be lost, so it cannot be read.');
+    return restoreBucketRow(parts, bucket, { ...saved, row: renameDynamic(facts, () => lostContainer) });
   };
-  await each(work.read<SavedRow>(part), write, ({ table }) => table);
+  await each(rows(), write, ({ table }) => table);
   return objects;
 };
 
@@ -163,17 +212,14 @@ export const importBackup = async (
   const { archive, pending, say } = given;
   const { id: backupId, clusterId, clusterName } = manifest;
   const work: Import = { ...given, manifest, read: (part) => archive.readPart(clusterId, part) };
-  const parts = Map.groupBy(await Array.fromAsync(archive.parts(manifest)), ({ kind }) => kind);
-  const [chunkParts, rowParts] = [parts.get('chunks') ?? [], parts.get('rows') ?? []];
-  const recordsPart = rowParts.find(({ projectId }) => projectId === undefined);
-  if (!recordsPart) throw damaged(work, 'it has no records');
   async function* chunksIn(some: readonly PartRef[]): AsyncGenerator<StoredChunk, void> {
     for (const part of some) yield* work.read<StoredChunk>(part);
   }
 
   say('Checking that the target has all of the data');
-  await archive.checkPresent(clusterId, chunksIn(chunkParts));
-  await each(chunksIn(chunkParts), pending.add);
+  const survey = await surveyParts(archive, manifest);
+  const { records: recordsPart, lists, buckets } = survey;
+  await addPending(work, lists);
   const totalBytes = (await Promise.all(shards.map(pending.rows.tally))).reduce(
     (sum, { weight }) => sum + weight,
     0,
@@ -182,9 +228,7 @@ export const importBackup = async (
   say('Restoring the records');
   const draft = await readDraft(work, recordsPart);
   for (const text of manifest.warnings) draft.note('missing', 'backup', { id: backupId }, text);
-  const bucketParts = rowParts.filter((part) => part !== recordsPart);
-  const buckets = new Set(bucketParts.map(({ projectId, resourceId }) => `${projectId}/${resourceId}`));
-  const captured = await readCaptured(work, parts.get('disks') ?? []);
+  const captured = await readCaptured(work, survey.disks);
   const plan = await planRestore(
     draft,
     { ...captured, hasBucket: (projectId, name) => buckets.has(`${projectId}/${name}`) },
@@ -201,14 +245,22 @@ export const importBackup = async (
   await writeStreamed(work, recordsPart, new Set(plan.servers.map(({ id }) => id)));
 
   say('Restoring disks and buckets');
-  const chunksByOwner = Map.groupBy(chunkParts, ({ resourceId }) => resourceId);
-  await mapLimit(plan.disks, partsAtOnce, ({ id, ownerId, ...disk }) => {
-    const own = chunksByOwner.get(ownerId);
-    if (!own) throw damaged(work, `it does not list the chunks of disk ${id}`);
-    return work.disks.adopt(id, { ...disk, chunks: chunksIn(own) });
-  });
+  const chunksByOwner = Map.groupBy(
+    lists.filter(({ about }) => about?.type !== 'bucket'),
+    ({ resourceId }) => resourceId,
+  );
+  await mapLimit(plan.disks, partsAtOnce, ({ id, ownerId, ...disk }) =>
+    work.disks.adopt(id, { ...disk, chunks: chunksIn(chunksByOwner.get(ownerId) ?? []) }),
+  );
   let objects = 0;
-  for (const part of bucketParts) objects += await writeBucket(work, part);
+  for (const bucket of buckets.values()) objects += await writeBucket(work, bucket, survey, draft);
+  // The services take what cannot be read for something that was never saved.
+  const unread = new Set(survey.notes.map(({ type, id }) => (type === 'backup' ? '' : id)));
+  const notes = [
+    ...survey.notes,
+    ...(await Array.fromAsync(damageNotes(archive, manifest, pending))),
+    ...draft.notes.filter(({ kind, id }) => kind !== 'missing' || !unread.has(id)),
+  ];
 
   const counts = {
     servers: plan.servers.length,
@@ -219,7 +271,7 @@ export const importBackup = async (
   };
   const backupAt = new Date(backupAtMs).toISOString();
   return {
-    report: { backupId, clusterId, clusterName, backupAt, counts, dataBytes: totalBytes, notes: draft.notes },
+    report: { backupId, clusterId, clusterName, backupAt, counts, dataBytes: totalBytes, notes },
     settings,
   };
 };

@@ -6,14 +6,19 @@ import { MiB } from '../../../proto/units.ts';
 const notesShownMax = 50;
 
 const titles: Readonly<Record<RestoreNote['kind'], string>> = {
+  damaged: 'DAMAGED at the target',
   missing: 'Not in the backup',
   repaired: 'Repaired',
   changed: 'Changed for the new cluster',
 };
 
 /** Tenants choose names, so control characters must not reach the terminal. */
-const lineOf = ({ type, id, name, text }: RestoreNote): string =>
-  `  ${type} ${name === null ? id : `${name} (${id})`}: ${text}`.replace(/\p{Cc}/gu, '?');
+const printable = (text: string): string => text.replace(/\p{Cc}/gu, '?');
+
+export const subjectOf = ({ type, id, name }: RestoreNote): string =>
+  printable(`${type} ${name === null ? id : `${name} (${id})`}`);
+
+const lineOf = (note: RestoreNote): string => `  ${subjectOf(note)}: ${printable(note.text)}`;
 
 export const reportText = ({
   backupId,
@@ -24,7 +29,7 @@ export const reportText = ({
   notes,
 }: RestoreReport): string =>
   [
-    `Restored backup ${backupId} of cluster ${clusterName}, from ${backupAt}`,
+    `Restored ${notes.some(({ kind }) => kind === 'damaged') ? 'ONLY THE INTACT PART of ' : ''}backup ${backupId} of cluster ${clusterName}, from ${backupAt}`,
     Object.entries(counts)
       .map(([what, count]) => `${count} ${count === 1 ? what.slice(0, -1) : what}`)
       .join(', '),

@@ -49,6 +49,7 @@ export const commitBackup = async (
   };
 
   const found: Problem[] = [];
+  const omissions: string[] = [];
   let problemCount = 0;
   let totalBytes = 0;
   for await (const { resource, result: stored } of units.walk(targetId, runId)) {
@@ -58,6 +59,7 @@ export const commitBackup = async (
     for (const text of problemsOf(resource, result, run).slice(0, warningsMax - found.length))
       found.push({ key, text: text.slice(0, 2 * problemLengthMax).toWellFormed() });
     problemCount += result.isMissed ? 1 : (result.lost?.count ?? 0);
+    omissions.push(...(result.omissions ?? []).slice(0, problemsMax - omissions.length));
     totalBytes += result.totalBytes;
   }
   const hasReason = ({ key }: Problem): number => Number(run.problems.some((other) => other.key === key));
@@ -88,5 +90,6 @@ export const commitBackup = async (
     status: problemCount > 0 ? 'incomplete' : 'succeeded',
     problems: problems.slice(0, problemsMax),
     problemCount,
+    omissions,
   };
 };

@@ -1,7 +1,9 @@
 /** Whether the cloud as a whole has a backup and makes new ones. Pure. */
+
 import { type CheckResult, clusterFinding } from '../../../proto/finding.ts';
 import { dayMs } from '../../../proto/units.ts';
 import type { Target } from '../port.ts';
+import { unmatchedText } from './needs.ts';
 import type { TargetState } from './records.ts';
 
 /** Hosts of earlier levels would turn health yellow for advice. */
@@ -19,8 +21,8 @@ export const coverageFindings = (
   if (seen.length === 0)
     return level < adviceLevel ? [] : [clusterFinding('BACKUP_NO_TARGET', 'The cloud has no backup target')];
   const hasSchedule = seen.some(([{ everyMs, isPaused }]) => everyMs !== null && !isPaused);
-  const paused = seen.flatMap(([{ name, isPaused, exposedTo }]) =>
-    isPaused && !exposedTo ? `"${name}"` : [],
+  const paused = seen.flatMap(([{ name, isPaused, isReadOnly, exposedTo }]) =>
+    isPaused && !isReadOnly && !exposedTo ? `"${name}"` : [],
   );
   if (!hasSchedule && paused.length > 0)
     return [
@@ -40,4 +42,14 @@ export const coverageFindings = (
           `No target has a schedule, and the newest backup is ${days} days old`,
         ),
       ];
+};
+
+/** As of the last run that got through its plan. */
+export const unmatchedFindings = ([{ name, buckets }, state]: SeenTarget): CheckResult[] => {
+  const last = state?.ended.find(({ unmatched }) => unmatched);
+  const patterns = last?.unmatched?.filter((pattern) => buckets.includes(pattern)) ?? [];
+  const text = `${unmatchedText(patterns)} of the target "${name}"`;
+  return patterns.length > 0
+    ? [clusterFinding('BACKUP_BUCKET_UNMATCHED', text, { type: 'backup-target', id: name, name })]
+    : [];
 };

@@ -35,3 +35,6 @@ export const problemLengthMax = 400;
 
 /** Chunks that are looked up, referenced and sent together. */
 export const batchChunks = 64;
+
+/** Other buckets that one bucket brings into a backup. Any more are named as left out. */
+export const referredBucketsMax = 1_000;

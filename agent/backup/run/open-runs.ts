@@ -16,15 +16,15 @@ import { ownShards } from '../../table/transaction/own-shards.ts';
 import type { Reader, Transaction } from '../../table/transaction/port.ts';
 import type { Target } from '../port.ts';
 import { holdsJob, performAttempts } from './attempts.ts';
-import { coverageFindings, type SeenTarget } from './coverage.ts';
+import { coverageFindings, type SeenTarget, unmatchedFindings } from './coverage.ts';
 import { jobRules } from './job-rules.ts';
 import { formatLevel } from './limits.ts';
 import type { TaskParts } from './parts.ts';
 import { endedPrefix, failureText, forgetTarget, newState, requestRun, stopRun } from './phases.ts';
 import { openJobsOf, states, storeSchema, type TargetState } from './records.ts';
 import { findingsOf, nextRunAtMs, whyStuck } from './schedule.ts';
+import { claimKind } from './send-unit.ts';
 import { serveRuns } from './serve-runs.ts';
-import { claimKind } from './tasks.ts';
 import { openUnits } from './units.ts';
 
 const lookMs = 10 * secondMs;
@@ -158,6 +158,7 @@ export const openRuns = (parts: RunParts): Runs => {
       seen
         ? [
             ...seen.flatMap(([target, state]) => findingsOf(target, state, clock.wallMs())),
+            ...seen.flatMap(unmatchedFindings),
             ...coverageFindings(seen, formats.level(), clock.wallMs()),
           ]
         : [],

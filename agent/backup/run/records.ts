@@ -40,6 +40,9 @@ export interface Run {
   /** The first few of what the backup lacks. */
   readonly problems: readonly Problem[];
   readonly problemCount: number;
+  /** The first few of the target's patterns that match no bucket, and of the units' omissions. */
+  readonly unmatched?: readonly string[];
+  readonly omissions?: readonly string[];
   /** Why old backups were not removed. */
   readonly notes: readonly string[];
   /** Drawn by the plan, so that backups at several targets are in the order of their data. */

@@ -1,6 +1,6 @@
 /** Sends the cloud's records or one bucket: the rows, and the chunks that they name. */
 import type { ChunksItem } from '../items.ts';
-import type { ExportedRow, RowScope, SavedRow } from '../records/port.ts';
+import type { ExportedRow, Need, RowScope, SavedRow } from '../records/port.ts';
 import { type Hold, type Sending, sendChunks, storedBytes } from './chunk-sender.ts';
 import { batchChunks, problemsMax } from './limits.ts';
 import type { TaskParts } from './parts.ts';
@@ -21,6 +21,7 @@ const sendOnce = async (
   sending: Sending,
   scope: RowScope,
   hold: Hold,
+  onNeed: (need: Need) => void,
 ): Promise<{ readonly result: UnitResult; readonly lostIds: ReadonlySet<string> }> => {
   const label =
     scope.kind === 'bucket'
@@ -40,15 +41,16 @@ const sendOnce = async (
       hold,
     );
     let at = 0;
-    for (const { saved, pieces } of batch) {
+    for (const { saved, pieces, needs = [], isLost } of batch) {
       const own = sent.slice(at, at + pieces.length);
       at += pieces.length;
       const missing = pieces.find((_, index) => !own[index]);
-      if (missing) {
-        if (lostIds.size < lostChunksMax) lostIds.add(missing.id);
+      if (missing || isLost) {
+        if (missing && lostIds.size < lostChunksMax) lostIds.add(missing.id);
         if (lost.count++ < problemsMax) lost.names.push(rowName(saved, scope));
         continue;
       }
+      for (const need of needs) onNeed(need);
       await atTarget(rows.add(saved));
       for (const chunk of own.filter((each) => each !== undefined)) {
         await atTarget(list.add(chunk));
@@ -80,13 +82,14 @@ export const sendRows = async (
   newSending: () => Sending,
   scope: RowScope,
   hold: Hold,
+  onNeed: (need: Need) => void,
 ): Promise<UnitResult> => {
   let lostBefore: ReadonlySet<string> = new Set();
   for (let pass = 1; ; pass++) {
     // Urgent collection could otherwise overtake every pass over a busy bucket.
     using _held = pass > 1 ? parts.chunks.content.holdReleased() : undefined;
     const sending = newSending();
-    const { result, lostIds } = await sendOnce(parts, sending, scope, hold);
+    const { result, lostIds } = await sendOnce(parts, sending, scope, hold, onNeed);
     if (pass === passesMax || [...lostIds].every((id) => lostBefore.has(id))) return result;
     await atTarget(sending.writer.flush());
     lostBefore = lostIds;

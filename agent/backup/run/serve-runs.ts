@@ -13,6 +13,7 @@ import type { Runtime } from '../../runtime/ports.ts';
 import type { Store } from '../../table/transaction/port.ts';
 import type { Target, Targets } from '../port.ts';
 import { formatLevel, pruneCommandLevel } from './limits.ts';
+import { unmatchedText } from './needs.ts';
 import { newState, requestPrune, requestRun, stopRun } from './phases.ts';
 import { type Job, openJobsOf, type Run, states } from './records.ts';
 import { nextRunAtMs } from './schedule.ts';
@@ -31,7 +32,11 @@ const runView = (run: Run, open: readonly Job[] = []): ShownRun => ({
   error: run.error,
   problems: run.problemCount > 0 ? run.problems.map(({ text }) => text) : [],
   problemCount: run.problemCount,
-  notes: [...run.notes],
+  notes: [
+    ...(run.unmatched?.length ? [unmatchedText(run.unmatched)] : []),
+    ...(run.omissions ?? []),
+    ...run.notes,
+  ],
 });
 
 const pruneView = ({ id, endedAtMs, pruned, notes }: Run): ShownPrune => ({

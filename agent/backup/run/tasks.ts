@@ -1,25 +1,21 @@
 /** The work of each phase of a run, outside any transaction. Each resolves with what it changes in the run's record. */
+
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import type { RunPhase } from '../../../proto/rest/cluster/backup-run.ts';
 import { mapLimit } from '../../base/map-limit.ts';
-import type { StoredChunk } from '../archive/port.ts';
 import { requireUnexposed } from '../exposed-targets.ts';
-import { isBucketChosen, type Target } from '../port.ts';
+import { isBucketChosen, patternsOf, type Target } from '../port.ts';
 import { throttledMsMax } from '../target/limits.ts';
 import { captureServer } from './captures.ts';
-import type { Sending } from './chunk-sender.ts';
 import { cleanUp } from './clean-up.ts';
-import { commitBackup, reliableBaseOf } from './commit-backup.ts';
-import { knownChunks } from './known-chunks.ts';
+import { commitBackup } from './commit-backup.ts';
+import { problemsMax } from './limits.ts';
 import type { Attempt, TaskParts } from './parts.ts';
 import type { Run } from './records.ts';
-import { sendDisks, serverItem, volumeItem } from './send-disks.ts';
-import { sendRows } from './send-rows.ts';
+import { sendUnit } from './send-unit.ts';
 import { atTarget } from './target-errors.ts';
-import { nothingToSave, type Resource, type Unit, type UnitResult } from './units.ts';
+import { nothingToSave, type Resource, type Unit } from './units.ts';
 
-/** The claim of the references that an attempt takes. */
-export const claimKind = 'backup-run';
 const unitsAtOnce = 16;
 
 type Task = (parts: TaskParts, attempt: Attempt, target: Target) => Promise<Partial<Run>>;
@@ -37,12 +33,15 @@ const plan: Task = async (parts, attempt, target) => {
   await atTarget(parts.archives.checkObjects(target, signal));
   const hasBase = isThere && !(await parts.archives.isDamaged(target, base.id));
 
+  const unmatched = new Set(target.buckets.filter((pattern) => pattern !== '*'));
   async function* resources(): AsyncGenerator<Resource, void> {
     yield { kind: 'records' };
     yield* parts.sources.list(signal);
     if (target.buckets.length === 0) return;
-    for await (const { projectId, name } of parts.rows.buckets(signal))
+    for await (const { projectId, name } of parts.rows.buckets(signal)) {
+      for (const pattern of patternsOf(projectId, name)) unmatched.delete(pattern);
       if (isBucketChosen(target, projectId, name)) yield { kind: 'bucket', projectId, id: name, name };
+    }
   }
   const added = await mapLimit(
     resources(),
@@ -51,7 +50,7 @@ const plan: Task = async (parts, attempt, target) => {
     signal,
   );
   const lineage = await atTarget(parts.archives.nextLineage(target, signal));
-  return { lineage, hasBase, unitCount: added.length };
+  return { lineage, hasBase, unitCount: added.length, unmatched: [...unmatched].slice(0, problemsMax) };
 };
 
 const unitOf = async ({ units }: TaskParts, attempt: Attempt): Promise<Unit> => {
@@ -92,58 +91,11 @@ const capture: Task = async (parts, attempt) => {
   return {};
 };
 
-const sendUnit = async (parts: TaskParts, attempt: Attempt, target: Target, unit: Unit): Promise<void> => {
-  const { targetId, job, signal } = attempt;
-  const { resource } = unit;
-  const baseId = await reliableBaseOf(parts, attempt, target);
-  const last = baseId
-    ? (await parts.units.get({ targetId, runId: baseId }, job.task.key))?.result
-    : undefined;
-  const lastList = last?.parts.find(({ kind }) => kind === 'chunks');
-  // A bucket's rows hold its small objects, which would double.
-  const writer = await atTarget(
-    parts.archives.writer(target, signal, { hasSpares: resource.kind !== 'bucket' }),
-  );
-  attempt.countBytes(() => writer.sentBytes());
-
-  async function* lastChunks(): AsyncGenerator<StoredChunk, void> {
-    if (lastList?.items)
-      yield* (await parts.archives.open(target, signal)).readPart(parts.clusterId, lastList, signal);
-  }
-  const newSending = (): Sending => ({
-    writer,
-    signal,
-    known: knownChunks(lastChunks()),
-    onBatch: attempt.step,
-  });
-  let batches = 0;
-  const hold = {
-    nextUser: () => `${claimKind}:${attempt.id}:${batches++}`,
-    claim: { of: claimKind, id: job.id, name: attempt.id },
-  };
-  const send = async (): Promise<UnitResult> => {
-    if (resource.kind === 'records') return sendRows(parts, newSending, resource, hold);
-    const { kind, id, projectId } = resource;
-    if (kind === 'bucket') return sendRows(parts, newSending, { kind, projectId, name: id }, hold);
-    const item = await (kind === 'server'
-      ? serverItem(parts, attempt, id)
-      : volumeItem(parts, attempt, id, unit.capturedWith));
-    return sendDisks(parts, newSending(), item, last);
-  };
-  const result = await send().catch(async (error: unknown) => {
-    // The next attempt then finds what this one has sent.
-    await writer.flush().catch(() => {});
-    throw error;
-  });
-  await atTarget(writer.flush());
-  await parts.units.finish(attempt, job.task.key, result);
-};
-
 const send: Task = async (parts, attempt, target) => {
   const unit = await unitOf(parts, attempt);
   // Capturing a server now would not give the instant that its volumes have.
   const isUncaptured = unit.resource.kind === 'server' && unit.capturedWith === undefined;
-  if (!unit.result && !isUncaptured)
+  if (!unit.result && !isUncaptured && !unit.isReferred)
     await unlessGone(parts, attempt, unit, sendUnit(parts, attempt, target, unit));
   return {};
 };

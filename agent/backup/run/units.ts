@@ -24,6 +24,8 @@ export interface UnitResult {
   readonly digest?: string;
   /** The first few rows that were left out because their data is lost, and their number. */
   readonly lost?: { readonly names: readonly string[]; readonly count: number };
+  /** The first few things that its rows name, and that the backup does not hold. */
+  readonly omissions?: readonly string[];
   /** This run could not take it. It lists the parts of that earlier run again, if there is one. */
   readonly isMissed?: true;
   readonly carriedFrom?: string;
@@ -34,6 +36,8 @@ export interface Unit {
   readonly resource: Resource;
   /** The server whose capture has its disks. */
   readonly capturedWith?: string;
+  /** A bucket that was not chosen. The job of a bucket that refers to it sends it. */
+  readonly isReferred?: true;
   readonly result?: UnitResult;
 }
 

@@ -4,7 +4,8 @@
  */
 
 import { createHash } from 'node:crypto';
-import { ShoalError } from '../../../proto/error.ts';
+import { Readable } from 'node:stream';
+import { hasCode, ShoalError } from '../../../proto/error.ts';
 import type { Uuid } from '../../../proto/ids.ts';
 import { type Code, codeName } from '../../../proto/policy.ts';
 import type { DataKeys } from '../../base/data-keys.ts';
@@ -15,19 +16,20 @@ import { type Claim, type Content, type ContentStore, contentLength } from '../.
 import type { ReadSavedChunk } from '../../flow/restoring.ts';
 import { requireRoom } from '../../membership/storage-room.ts';
 import { earliestMs } from '../../runtime/deletion.ts';
+import type { Runtime } from '../../runtime/ports.ts';
 import { codeFor, diskClassFor } from '../container/policy.ts';
 import type { Context } from '../context.ts';
 import { partClaims, uploadClaims } from '../gc/claim.ts';
-import { manifestHeader } from '../metadata.ts';
 import { packParts, partsOf } from '../multipart/long-parts.ts';
 import { joinContents, partContents } from '../multipart/part-contents.ts';
 import { isExpired, type ObjectFacts, type ObjectPart, type ObjectRow, type PostRow } from '../object-row.ts';
 import { chunkUser, type LifecycleRow, type LockRow, type PartRow, partKey, postKey } from '../records.ts';
+import { type ReadObject, renameDynamic, renameStatic } from '../references.ts';
 import { restoreBucketRow } from '../restore-bucket.ts';
 import type { BucketRow } from '../saved-bucket.ts';
 import { openSeals } from '../seal.ts';
 import { nameOfVersionKey, versionKey } from '../version/versions.ts';
-import type { BucketPlan, SavedBucket } from './publish-bucket.ts';
+import { type BucketPlan, type SavedBucket, withoutGrants } from './publish-bucket.ts';
 
 /** Objects that are copied side by side. Each holds a few chunks in memory. */
 const objectsAtOnce = 4;
@@ -43,7 +45,19 @@ export interface ObjectSource {
   readonly dataKeys: DataKeys;
   readonly signal: AbortSignal;
   advance(bytes: number): void;
+  /** Hears of each object that is left out because its data is damaged. `versionId` names one of its versions. */
+  onLost(name: string, versionId: string | undefined): Promise<void>;
 }
+
+/** For the manifests of large objects, which have no parts and no customer's key. */
+export const savedReader = (
+  { chance }: Runtime,
+  { readChunk, dataKeys }: Pick<ObjectSource, 'readChunk' | 'dataKeys'>,
+): ReadObject => {
+  const seals = openSeals(dataKeys, chance, () => false);
+  return ({ content, seal }) =>
+    readSavedContent(content, readChunk, seal && seals.open(seal, undefined).vault, () => {});
+};
 
 export const measureBucket = async (rows: AsyncIterable<BucketRow>): Promise<SavedBucket> => {
   let container: SavedBucket['container'] | undefined;
@@ -79,17 +93,18 @@ async function* byTable(rows: AsyncIterable<BucketRow>): AsyncGenerator<AsyncIte
   while (!next.done) yield whileOf(next.value.table);
 }
 
-/** Resolves with notes for the user. */
+/** Resolves with notes for the user. Throws DAMAGED if every object is. */
 export const copyObjects = async (
   { objects: context, content }: ObjectParts,
-  { from, to, container, keepsAccess }: BucketPlan,
+  { from, to, container, keepsAccess, rename }: BucketPlan,
   rows: AsyncIterable<BucketRow>,
-  { readChunk, dataKeys, signal, advance }: ObjectSource,
+  { readChunk, dataKeys, signal, advance, onLost }: ObjectSource,
 ): Promise<string[]> => {
   const { runtime, records, seals } = context;
   const id = to.id as Uuid;
   const oldSeals = openSeals(dataKeys, runtime.chance, () => false);
-  const counts = { expired: 0, referring: 0 };
+  const counts = { expired: 0, copied: 0 };
+  let damage: ShoalError | undefined;
   const renamed = (upload: string): Uuid =>
     drawUuid({
       bytes: (length) =>
@@ -98,10 +113,8 @@ export const copyObjects = async (
           .digest()
           .subarray(0, length),
     }) as Uuid;
-  const withAccess = <Facts extends ObjectFacts>(facts: Facts): Facts => {
-    const { owner: _owner, grants: _grants, grantsAreAll: _areAll, ...rest } = facts;
-    return keepsAccess ? facts : (rest as Facts);
-  };
+  const movedFacts = <Facts extends ObjectFacts>(facts: Facts): Facts =>
+    renameDynamic(keepsAccess ? facts : withoutGrants(facts), rename);
   const availableCode = (code: Code | undefined): Code | undefined =>
     code && content.codes().find((each) => codeName(each) === codeName(code));
 
@@ -112,15 +125,19 @@ export const copyObjects = async (
     partRows: readonly PartRow[],
     stored: Map<string, Content>,
   ): Promise<ObjectRow> => {
-    const { heldBy: _, ...row } = withAccess(old);
+    const { heldBy: _, ...row } = movedFacts(old);
     const upload = renamed(old.upload);
     const oldParts = partsOf(old);
     const managed = old.seal?.kind === 'managed' ? old.seal : undefined;
     const newSeal = managed && seals.make({ kind: 'managed', keyName: managed.keyName }, to.project);
     const oldVault = managed && oldSeals.open(managed, undefined).vault;
+    const read = (saved: Content): AsyncIterable<Uint8Array> =>
+      readSavedContent(saved, readChunk, oldVault, advance);
+    // Its `md5` stays, because static links are fixed to that.
+    const manifest = old.large && (await renameStatic(read(old.content), rename));
     const write = async (saved: Content, holder: Uuid, claim: Claim): Promise<Content> => {
-      const bytesMax = contentLength(saved);
-      const written = await content.write(readSavedContent(saved, readChunk, oldVault, advance), {
+      const bytesMax = manifest?.length ?? contentLength(saved);
+      const written = await content.write(manifest ? Readable.from([manifest]) : read(saved), {
         ...{ user: chunkUser(holder), claim, bytesMax, digests: [], signal, wholeChunks: true },
         inlineBytesMax: saved.kind === 'inline' ? bytesMax : 0,
         vault: newSeal && seals.open(newSeal, undefined).vault,
@@ -150,9 +167,15 @@ export const copyObjects = async (
       isInside && {
         ...old.link,
         project: to.project,
-        container: old.link.container === from.container ? to.container : old.link.container,
+        container: rename(old.link.container),
       };
-    const base: ObjectRow = { ...row, upload, ...(seal && { seal }), ...(link && { link }) };
+    const base: ObjectRow = {
+      ...row,
+      upload,
+      ...(seal && { seal }),
+      ...(link && { link }),
+      ...(manifest && { bytes: manifest.length }),
+    };
 
     if (old.long && oldParts) {
       if (partRows.length !== oldParts.length)
@@ -179,7 +202,7 @@ export const copyObjects = async (
       }
       return { ...base, parts, content: joinContents(contents) };
     }
-    if (old.content.kind === 'inline' && !managed) return base;
+    if (old.content.kind === 'inline' && !managed && !manifest) return base;
     const more = old.versionId === undefined ? {} : { versionId: old.versionId };
     return { ...base, content: await write(old.content, upload, { of: uploadClaims, id, name, more }) };
   };
@@ -195,7 +218,6 @@ export const copyObjects = async (
       ? await records.versions.get(id, versionKey(name, old.versionId))
       : undefined;
     if (table === 'object' && isExpired(old, earliestMs(runtime.clock))) counts.expired++;
-    if (table === 'object' && (old.large || manifestHeader in old.kept)) counts.referring++;
     if (version?.upload === renamed(old.upload)) return put(table, sortKey, version);
     requireRoom(context.members, 'restore the bucket');
     const stored = new Map<string, Content>();
@@ -208,6 +230,15 @@ export const copyObjects = async (
       });
       await put(table, sortKey, copy);
       for (const user of stored.keys()) await content.keep(user);
+      counts.copied++;
+    } catch (error) {
+      if (!hasCode(error, 'DAMAGED')) throw error;
+      damage = error;
+      await onLost(name, table === 'object' ? undefined : old.versionId);
+      // Reading records the damage, so that one run repairs all of it.
+      for (const { content: saved } of [old, ...partRows])
+        for (const piece of saved.kind === 'chunks' ? saved.chunks : [])
+          await readChunk(piece).catch((thrown) => hasCode(thrown, 'DAMAGED') || Promise.reject(thrown));
     } finally {
       for (const user of stored.keys()) content.end(user);
     }
@@ -219,19 +250,12 @@ export const copyObjects = async (
     const name = nameOfVersionKey(sortKey);
     const upload = renamed(sortKey.slice(name.length + 1));
     if (table === 'object-post')
-      return put(table, postKey(name, upload), { ...withAccess(row as PostRow), upload });
+      return put(table, postKey(name, upload), { ...movedFacts(row as PostRow), upload });
     const { isSealed: _, ...lock } = row as LockRow;
     if (table === 'object-lock') return put(table, postKey(name, upload), lock);
   };
 
   for await (const units of byTable(rows)) await mapLimit(units, objectsAtOnce, copyRow, signal);
-  const isMoved = from.project !== to.project || from.container !== to.container;
-  return [
-    ...(counts.expired > 0 ? [`Objects whose expiry time has passed (${counts.expired}) stay expired.`] : []),
-    ...(counts.referring > 0
-      ? [
-          `Its Swift large objects (${counts.referring}) need their segments, ${isMoved ? 'under the container names that they had' : 'which may be in other containers'}.`,
-        ]
-      : []),
-  ];
+  if (damage && counts.copied === 0) throw damage;
+  return counts.expired > 0 ? [`Objects whose expiry time has passed (${counts.expired}) stay expired.`] : [];
 };

@@ -1,4 +1,5 @@
 /** The settings of a bucket that is restored into a running cluster, and the one step that makes it appear. */
+
 import { ShoalError } from '../../../proto/error.ts';
 import type { Uuid } from '../../../proto/ids.ts';
 import { mapLimit } from '../../base/map-limit.ts';
@@ -12,7 +13,9 @@ import { policyNames, policyOf } from '../container/policy.ts';
 import type { Context } from '../context.ts';
 import { openReleases } from '../gc/release.ts';
 import { listingPageRows, purgesInFlightMax } from '../limits.ts';
+import type { ObjectFacts } from '../object-row.ts';
 import { accountKey, type ContainerRow, type LifecycleRow, lifecycleGroup } from '../records.ts';
+import { lostContainer, type RenameContainer } from '../references.ts';
 import { isBucketName } from '../s3/bucket.ts';
 import { nameOfVersionKey } from '../version/versions.ts';
 import { quotaSums } from '../write/room.ts';
@@ -33,6 +36,8 @@ interface Move {
   readonly to: Move['from'] & { readonly id: string };
   /** The same project in the same cluster. */
   readonly isHome: boolean;
+  /** The new name of each container that it refers to. */
+  readonly rename: RenameContainer;
 }
 
 export interface BucketPlan extends SavedBucket, Move {
@@ -40,7 +45,12 @@ export interface BucketPlan extends SavedBucket, Move {
   readonly keepsAccess: boolean;
 }
 
-const withoutAccess = (row: ContainerRow): ContainerRow => {
+export const withoutGrants = <Facts extends ObjectFacts>(facts: Facts): Facts => {
+  const { owner: _owner, grants: _grants, grantsAreAll: _areAll, ...rest } = facts;
+  return rest as Facts;
+};
+
+export const withoutAccess = (row: ContainerRow): ContainerRow => {
   const {
     policy: _policy,
     grants: _grants,
@@ -60,7 +70,12 @@ const withoutAccess = (row: ContainerRow): ContainerRow => {
 
 export const planBucket = (context: Context, saved: SavedBucket, move: Move, notes: string[]): BucketPlan => {
   const keepsAccess = move.isHome && move.from.container === move.to.container;
-  const { isUnposted: _, policy, ...row } = keepsAccess ? saved.container : withoutAccess(saved.container);
+  const {
+    isUnposted: _,
+    policy,
+    archive,
+    ...row
+  } = keepsAccess ? saved.container : withoutAccess(saved.container);
   const { events, ...bucket } = row.bucket ?? {};
   const hasPolicy = policy !== undefined && policyNames(context.codes()).includes(policy);
   if (!keepsAccess)
@@ -72,10 +87,16 @@ export const planBucket = (context: Context, saved: SavedBucket, move: Move, not
     notes.push(`The cluster has too few hosts for its storage policy ${policy}, so it has the default.`);
   if (saved.rules.length > 0)
     notes.push('Its lifecycle rules apply again, by the original age of the objects.');
+  const archiveName = archive && move.rename(archive.container);
+  if (archiveName === lostContainer)
+    notes.push('Its archive of old versions is not restored, so it keeps no more of them.');
   const container = {
     ...row,
     id: move.to.id as Uuid,
     closing: null,
+    ...(archive &&
+      archiveName &&
+      archiveName !== lostContainer && { archive: { ...archive, container: archiveName } }),
     ...(hasPolicy && { policy }),
     ...(row.bucket && { bucket }),
   };

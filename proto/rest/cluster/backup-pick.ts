@@ -67,7 +67,7 @@ const ShownPick = Type.Object({
   projectId: Type.String(),
   backup: Type.String(),
   backupAtMs: Type.Number(),
-  /** incomplete: some items of a project have failed. */
+  /** incomplete: some items of a project, or objects of a bucket, have failed. */
   status: Type.Enum(['queued', 'running', 'succeeded', 'incomplete', 'failed', 'cancelled']),
   startedAtMs: Type.Number(),
   endedAtMs: Type.Union([Type.Number(), Type.Null()]),

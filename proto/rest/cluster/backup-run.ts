@@ -30,7 +30,7 @@ const ShownRun = Type.Object({
   /** The first few of `problemCount`. */
   problems: Type.Array(Type.String()),
   problemCount: Type.Number(),
-  /** Why space at the target was not given back. */
+  /** What the target's settings leave out of the backup, and why space at the target was not given back. */
   notes: Type.Array(Type.String()),
 });
 export type ShownRun = Static<typeof ShownRun>;

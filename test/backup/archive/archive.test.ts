@@ -183,12 +183,14 @@ test('objects that vanish or shrink are noticed from a listing, before a run cou
   const { stored, manifest } = await backUp(chunks);
   const archive = await archives.open(target);
   await archives.checkObjects(target, signal);
-  await archive.checkPresent('c1', stored);
   t.is(await archives.damageFoundAtMs(target), 0);
   rmSync(pathOf(stored[0]));
   truncateSync(pathOf(stored[1]), 300_047);
-  await t.throwsAsync(archive.checkPresent('c1', stored), { message: /is missing/ });
-  await t.throwsAsync(archive.checkPresent('c1', stored.slice(1)), { message: /is truncated/ });
+  t.deepEqual(stored.map(({ place }) => place).map(await archive.inventory('c1')), [
+    'is missing',
+    'is truncated',
+    undefined,
+  ]);
   await archives.checkObjects(target, signal);
   t.deepEqual((await checks.get(target.id)).damagedIds, [manifest.id]);
   t.true(isSame(await readBack(target, (await backUp(chunks)).manifest), chunks));

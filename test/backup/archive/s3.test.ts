@@ -222,3 +222,21 @@ test('delete markers do not count as freed space', async (t) => {
   t.is(freedBytes, 0);
   t.regex(warnings[0], /only added delete markers/);
 });
+
+test('an object in an archive class is not used again, and its error says to thaw it', async (t) => {
+  const { address, proxy, call } = await startBucket(t);
+  const { backUp, archives, target, checks } = await openCluster(address);
+  const chunks = [large()];
+  const { manifest, stored } = await backUp(chunks);
+  const { object } = stored[0].place;
+  const listing = (await call('GET', '?versions')).text.replace(
+    new RegExp(`(${object}.*?<StorageClass>)\\w+`),
+    '$1GLACIER',
+  );
+  proxy.rule = ({ url }) => url.includes('versions') && ((_, answer) => answer.end(listing));
+  await archives.checkObjects(target, signal);
+  t.regex((await checks.get(target.id)).damage.error, /archive class/);
+  proxy.rule = ({ url }) => url.endsWith(object) && refuse(403, 'InvalidObjectState');
+  await t.throwsAsync(readBack(target, manifest), { code: 'DAMAGED', message: /Thaw it/ });
+  t.true(isSame(await readBack(target, (await backUp(chunks)).manifest), chunks));
+});

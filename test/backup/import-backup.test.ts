@@ -1,0 +1,118 @@
+/** The import of a whole cloud from a backup without spares, with each object of the target lost in turn. */
+import { renameSync } from 'node:fs';
+import { join } from 'node:path';
+import test from 'ava';
+import { dataName } from '../../agent/backup/archive/names.ts';
+import { importBackup } from '../../agent/backup/restore/import-backup.ts';
+import { openPendingChunks } from '../../agent/backup/restore/pending-chunks.ts';
+import { openRecords } from '../../agent/object/records.ts';
+import { fakeTables } from '../fake/tables.ts';
+import { large, openCluster, pieceOf, signal, temporaryFolder } from './archive/rig.ts';
+
+test('a lost chunk, list or row costs only its owner, which the report names', async (t) => {
+  const url = temporaryFolder(t);
+  const { archives, target, runtime } = await openCluster({ url });
+  const writer = await archives.writer(target, signal);
+  const parts = [];
+  /** Each group of items gets an object of its own. */
+  const write = async (kind, label, ...groups) => {
+    const blobs = [];
+    for (const items of groups) {
+      const part = writer.writePart({ kind });
+      for (const item of items) await part.add(item);
+      blobs.push(...(await part.end()).blobs);
+      await writer.flush();
+    }
+    parts.push({ ...label, kind, blobs, depth: 0, items: groups.flat().length });
+    return blobs;
+  };
+  const [a, b, pack] = await Promise.all(
+    [large(), large(), large()].map((bytes) => writer.putChunk(pieceOf(bytes), bytes)),
+  );
+  const object = (sortKey, chunks, kept = {}) => ({
+    table: 'object',
+    partitionKey: 'id',
+    sortKey,
+    row: {
+      upload: sortKey,
+      bytes: 1,
+      content: { kind: 'chunks', chunks },
+      kept,
+      deleteAtSeconds: null,
+      grants: ['all'],
+    },
+  });
+  const bucket = { projectId: 'p1', resourceId: 'photos', about: { type: 'bucket' } };
+  const container = {
+    table: 'object-container',
+    partitionKey: 'p1',
+    sortKey: 'photos',
+    row: { id: 'id', metadata: {}, readList: '.r:*' },
+  };
+  const rows = await write(
+    'rows',
+    bucket,
+    [container, object('a', [a])],
+    [object('b', [b]), object('c', [], { 'x-object-manifest': 'photos/a' })],
+  );
+  const lists = await write('chunks', bucket, [a], [b]);
+  const volume = {
+    id: 'v1',
+    projectId: 'p1',
+    name: 'data',
+    sizeGib: 1,
+    diskId: 'd1',
+    state: null,
+    attachment: null,
+    transfer: null,
+    typeId: 't',
+  };
+  const label = { projectId: 'p1', resourceId: 'v1', about: { type: 'volume', name: 'data' } };
+  const [item] = await write('disks', label, [
+    { kind: 'volume', volume, disk: { id: 'd1' }, snapshots: [], serverId: null },
+  ]);
+  const [packs] = await write('chunks', label, [pack]);
+  const [records] = await write('rows', {}, [
+    { table: 'block-storage.volume', partitionKey: '0', sortKey: 'v1', row: volume },
+  ]);
+  const manifest = await writer.commit({ id: 'b1', startedAtMs: 0, warnings: [] }, parts);
+
+  const without = async (place) => {
+    const path = join(url, dataName('c1', place.object));
+    renameSync(path, `${path}.away`);
+    const [fake, opened, adopted] = [fakeTables(), {}, []];
+    const open = (kind) => (schema) => (opened[schema.name] ??= fake[kind](schema));
+    const tables = { rows: open('rows'), registers: open('registers') };
+    const { report } = await importBackup(
+      {
+        runtime,
+        tables,
+        archive: await archives.open(target),
+        pending: openPendingChunks(tables),
+        content: { retain() {}, keep() {} },
+        disks: { adopt: (id) => adopted.push(id) },
+        say() {},
+      },
+      { manifest, access: target, withhold: {} },
+    ).finally(() => renameSync(`${path}.away`, path));
+    const { objects, containers } = openRecords(tables);
+    const { entries } = await objects.range('id', { limit: 9 });
+    return {
+      damaged: report.notes.flatMap(({ kind, id }) => (kind === 'damaged' ? id : [])).join(),
+      restored: [...entries.map(({ sortKey }) => sortKey), ...adopted].join(),
+      isPublic:
+        (await containers.get('p1', 'photos')).readList !== '' || entries.some(({ row }) => row.grants),
+    };
+  };
+  for (const [place, damaged, restored, isPublic = true] of [
+    [a.place, 'p1/photos/a', 'a,b,c,d1'],
+    [lists[1], 'p1/photos/b', 'a,b,c,d1'],
+    [rows[0], 'p1/photos,p1/photos/c', 'b,c,d1', false],
+    [rows[1], 'p1/photos', 'a,d1', false],
+    [pack.place, 'v1', 'a,b,c,d1'],
+    [packs, 'v1', 'a,b,c'],
+    [item, 'v1', 'a,b,c'],
+  ])
+    t.deepEqual(await without(place), { damaged, restored, isPublic });
+  await t.throwsAsync(without(records), { code: 'DAMAGED', message: /--backup/ });
+});
