@@ -19,6 +19,7 @@ withNamespaces('chaos: a minute of faults loses nothing, and all is whole again 
     seconds: 50,
     seed,
     least,
+    faultsMin: 3,
     work: { workers: 3, pauseMs: 60, bytesMax: 150 * 1_024 ** 2 },
     nemesis: { plan: 'mixed', holdMs: [1_000, 5_000], restMs: [500, 2_000] },
     say: (line) => t.log(line),

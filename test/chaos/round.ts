@@ -11,6 +11,8 @@ export interface RoundOptions {
   readonly seconds: number;
   /** By kind: so many are to succeed before the faults end, also when that takes longer. */
   readonly least?: Readonly<Record<string, number>>;
+  /** Likewise, so many faults are to happen. */
+  readonly faultsMin?: number;
   readonly work: WorkSettings;
   readonly nemesis: NemesisSettings;
 }
@@ -38,11 +40,13 @@ export const runRound = async (rig: Rig, workloads: readonly Workload[], options
       `${so}, ${history.faults.at(-1)?.what ?? 'no fault yet'}; ${(await town.trouble()) ?? 'all is green'}`,
     );
   }, 30_000);
+  const isTooLittle = (): boolean =>
+    Object.entries(options.least ?? {}).some(([kind, count]) => succeeded(kind) < count) ||
+    nemesis.counts.values().reduce((sum, count) => sum + count, 0) < (options.faultsMin ?? 0);
   let endedMs: number;
   try {
     await sleep(options.seconds * 1_000, undefined, { signal });
-    while (Object.entries(options.least ?? {}).some(([kind, count]) => succeeded(kind) < count))
-      await sleep(1_000, undefined, { signal });
+    while (isTooLittle()) await sleep(1_000, undefined, { signal });
   } finally {
     await check('nemesis', nemesis.stop);
     clearInterval(tick);
