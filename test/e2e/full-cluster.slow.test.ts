@@ -158,7 +158,11 @@ diskTest(
     t.is(await asTenant('GET', `${account}/c/second`), 200);
     t.is(await asTenant('DELETE', `${account}/versioned/kept`), 204);
     t.is(await asTenant('DELETE', `${account}/versioned/kept`), 404);
-    t.is((await call('GET', `${account}/versioned?versions&format=json`)).body.length, 2, 'one marker');
+    t.is(
+      JSON.parse((await call('GET', `${account}/versioned?versions&format=json`)).text).length,
+      2,
+      'one marker',
+    );
     for (const path of [
       `${account}/c/first`,
       `/image/v2/images/${empty}`,
