@@ -18,7 +18,7 @@ const test = skipIf(ava, notIsolated() || secureGuestMissing());
 const firstBoot = (volumeId) => `#!/bin/sh
 disk=/dev/disk/by-id/virtio-${volumeId.slice(0, 20)}
 until [ -b $disk ]; do sleep 1; done
-mkfs.ext4 -qF $disk 16M; echo "$disk /srv ext4 defaults 0 0" >> /etc/fstab; mount /srv
+mkfs.ext4 -qF $disk 16M; echo "$disk /srv ext4 x-systemd.device-timeout=0 0 0" >> /etc/fstab; mount /srv
 echo "ledger-$(cat /proc/sys/kernel/random/uuid)" > /srv/ledger
 cat > /usr/local/bin/report <<'END'
 #!/bin/sh
