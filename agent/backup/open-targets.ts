@@ -84,6 +84,7 @@ export const openBackupTargets = (parts: {
 
   let findings: CheckResult[] = [];
   let live: Target[] = [];
+  let verifying: Reconciler | undefined;
   let removedIds: string[] = [];
   const look = async (): Promise<null> => {
     const isReporter = formats.level() >= 7 && reporter() === members.self;
@@ -94,6 +95,7 @@ export const openBackupTargets = (parts: {
     findings = live.flatMap((target) =>
       checkFindings(target, all.get(target.id) ?? {}, runtime.clock.wallMs()),
     );
+    if (all.values().some(({ isPassUrgent, passError }) => isPassUrgent && !passError)) verifying?.poke();
     return null;
   };
   rpc.handle(lookMethod, look);
@@ -117,10 +119,14 @@ export const openBackupTargets = (parts: {
     pauseExposed: () => pauseExposed(targets, parts.roster),
     findings: () => findings,
     start() {
+      verifying = startReconciler(
+        { runtime, reconcile: verify },
+        { name: 'backup verification', periodMs: checkMs },
+      );
       loops = [
         startReconciler({ runtime, reconcile }, { name: 'backup targets', periodMs: lookMs }),
         startReconciler({ runtime, reconcile: probe }, { name: 'backup probe', periodMs: checkMs }),
-        startReconciler({ runtime, reconcile: verify }, { name: 'backup verification', periodMs: checkMs }),
+        verifying,
       ];
     },
     stop: () => Promise.all([...loops.map((loop) => loop.stop()), verifier.stopped()]),
