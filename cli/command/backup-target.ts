@@ -131,6 +131,7 @@ const printTarget = (format: Format, target: ShownTarget, warnings: readonly str
   const forPeople = {
     ...{ name, url, ...(endpoint && { endpoint }), ...(region && { region }) },
     schedule: scheduleText(target),
+    verified: scheduleText({ ...target, everyMs: target.verifyEveryMs ?? null, timeOfDay: null }),
     keeps: retentionText(retention),
     bandwidth: bytesPerSecond === null ? 'unlimited' : `${bytes(bytesPerSecond)}/s`,
     buckets: buckets.join(', ') || 'none (choose them with --bucket)',

@@ -184,9 +184,9 @@ test.serial(
     writeFileSync(join(directory, 'wrong.key'), randomBytes(32).toString('hex'));
     t.regex((await init('--from', target, '--key-file', join(directory, 'wrong.key'))).err, /recovery key/);
     t.regex((await init('--stopped')).err, /--stopped needs --from/);
+    t.deepEqual(globSync('*', { cwd: data }), []);
     const [largest] = filesAtTarget();
     renameSync(largest, join(directory, 'aside'));
-    t.false(existsSync(data));
     rmSync(join(target, 'shoal-archive.json'));
     const { status, out, err } = await init(...from);
     renameSync(join(directory, 'aside'), largest);
