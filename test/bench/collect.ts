@@ -9,7 +9,7 @@ import { until } from '../until.ts';
 import { sized } from './size.ts';
 import { printTable, round } from './table.ts';
 
-const objects = sized(4_000, 20);
+const objects = sized(2_000, 20);
 const objectBytes = 32 * KiB;
 const clients = 32;
 
@@ -37,7 +37,9 @@ export const benchCollect = async (): Promise<void> => {
   const names = Array.from({ length: objects }, (_, index) => `bench/${index}`);
 
   await call('PUT', 'bench');
-  await mapLimit(names, clients, (name) => call('PUT', name, randomBytes(objectBytes)));
+  const uploaded = await timed('uploaded by clients', () =>
+    mapLimit(names, clients, (name) => call('PUT', name, randomBytes(objectBytes))),
+  );
   const deleted = await timed('deleted by clients', () =>
     mapLimit(names, clients, (name) => call('DELETE', name)),
   );
@@ -50,5 +52,5 @@ export const benchCollect = async (): Promise<void> => {
   const freed = await timed('freed on all hosts, from the command', () =>
     until('the chunks are freed', isFreed),
   );
-  printTable([`${objects} objects of 32 KiB`, 'seconds', 'per second'], [deleted, freed]);
+  printTable([`${objects} objects of 32 KiB`, 'seconds', 'per second'], [uploaded, deleted, freed]);
 };

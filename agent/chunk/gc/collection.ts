@@ -117,6 +117,7 @@ export const openCollection = (
 
   /** The loops that look for garbage, and when each may run again under pressure. */
   const searches: { readonly loop: Reconciler; isRested(): boolean }[] = [];
+  let sweeping: Reconciler | undefined;
   const sweep = (signal: AbortSignal): Promise<void> => {
     if (hostsAt(members, 'filling').length > 0) {
       collect.hurry(0);
@@ -144,6 +145,7 @@ export const openCollection = (
         .save()
         .catch((thrown: unknown) => log.warn('cannot store the progress of collection', { thrown }));
       unnamed.hurry();
+      sweeping?.poke();
       for (const { loop } of searches) loop.poke();
     },
     start(startLoop) {
@@ -165,7 +167,7 @@ export const openCollection = (
       startLoop('orphans settled', Math.min(ageMs, limits.settleOrphansEveryMs), ageMs, unnamed.settle);
       startLoop('debts', limits.settleDebtsEveryMs, firstTurnMs, debts.settle);
       startLoop('release notices', limits.noticesEveryMs, firstTurnMs, notices.deliver);
-      startLoop('sweep', sweepMs, sweepMs, sweep);
+      sweeping = startLoop('sweep', sweepMs, sweepMs, sweep);
     },
   };
 };
