@@ -9,7 +9,7 @@ import { openService } from '../proto/client/client.ts';
 import type { Request, Service, Transport } from '../proto/client/port.ts';
 import { type ErrorCode, errorTable, ShoalError } from '../proto/error.ts';
 
-export type Operator = Pick<Service<'cluster'>, 'call'>;
+export type Operator = Pick<Service<'cluster'>, 'call' | 'send'>;
 
 /** A frozen agent accepts connections and never answers. */
 const pingTimeoutMs = 10_000;

@@ -43,6 +43,7 @@ server rewind web --to 10m
 server rewind web --to 2026-03-01T14:30 --as web-before
 server point list web
 server point create web --keep 30d
+server point get web /etc/fstab --at 2h
 server point delete web 5f0c2a9be1d4
 server point policy web 5m:2h,1h:1d,1d:30d
 server ssh web
@@ -76,6 +77,7 @@ volume revert data before-upgrade --wait
 volume rewind data --to 2h --as data-before
 volume point list data
 volume point create data
+volume point get data /reports --list
 volume point delete data 5f0c2a9be1d4
 volume point policy data off
 volume attach data web --wait
@@ -227,6 +229,9 @@ backup unpin 20261226-163212-9f3c1a
 backup list
 backup verify --target offsite
 backup contents
+backup get server web /etc/nginx/nginx.conf
+backup get volume data /reports --list
+backup get bucket photos 2026/reef.jpg reef-before.jpg
 backup restore server web --wait
 backup restore volume data --as data-monday --wait
 backup restore bucket photos --as photos-restored --wait

@@ -1,4 +1,4 @@
-/** Reads the passwords and user data that users keep in files. */
+/** Reads the passwords and user data that users keep in files, and explains failures to write theirs. */
 import { readFileSync } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
 import { ShoalError } from '../proto/error.ts';
@@ -40,4 +40,15 @@ export const readUserData = (file: string): string => {
   const flaw = userDataFlaw(bytes);
   if (flaw) say(`Warning: the guest may not run ${file}, which is sent unchanged. It ${flaw}`);
   return bytes.toString('base64');
+};
+
+/** An error of the system as one for the user. Any other stays as it is. */
+export const writeFailure = (file: string, cause: unknown): unknown => {
+  const { syscall, code, message } = cause as NodeJS.ErrnoException;
+  if (!syscall) return cause;
+  return new ShoalError(
+    code === 'ENOSPC' ? 'DISK_FULL' : 'BAD_REQUEST',
+    `Cannot write ${JSON.stringify(file)}: ${message}`,
+    { cause },
+  );
 };

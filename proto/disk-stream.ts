@@ -6,7 +6,7 @@
  * An offset of all ones marks a message, whose bytes are JSON.
  */
 import { openByteReader } from './byte-reader.ts';
-import { ShoalError } from './error.ts';
+import { type ErrorCode, ShoalError } from './error.ts';
 import { MiB } from './units.ts';
 
 export interface DataFrame {
@@ -15,6 +15,11 @@ export interface DataFrame {
 }
 
 export type Frame = DataFrame | { readonly message: string };
+
+/** Any answer may have these messages. `waiting` only keeps the connection open, and `error` ends it. */
+export type StreamMessage =
+  | { readonly waiting: true }
+  | { readonly error: { readonly code: ErrorCode; readonly message: string } };
 
 export const frameBytesMax = 4 * MiB;
 const headBytes = 12;

@@ -7,12 +7,12 @@ import { spawn } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { chmod, chown } from 'node:fs/promises';
 import { join } from 'node:path';
-import { PassThrough } from 'node:stream';
+import { PassThrough, type Readable } from 'node:stream';
 import { KiB } from '../../proto/units.ts';
 import { canRunWith, enterCleanly, probeUidRange, runAs, type UidRange } from './unprivileged.ts';
 
 export interface Confinement {
-  /** Private to this run, inside a directory that only the agent can enter. */
+  /** Private to this run, inside a directory that only the agent can list. */
   readonly folder: string;
   /** Existing files in the folder that the tool may read and write. */
   readonly files: readonly string[];
@@ -21,6 +21,10 @@ export interface Confinement {
   readonly memoryBytes: number;
   /** No file can grow beyond this. */
   readonly fileBytes: number;
+  /** Groups that it keeps, for a device such as /dev/kvm. */
+  readonly groups?: readonly number[];
+  /** Its standard input. Default: empty. */
+  readonly input?: Readable;
   readonly signal?: AbortSignal;
 }
 
@@ -40,7 +44,7 @@ const oomScore = 1000;
 
 let probed: Promise<readonly [UidRange | undefined, boolean]> | undefined;
 
-const dropPrivileges = async ({ folder, files }: Confinement): Promise<string[]> => {
+const dropPrivileges = async ({ folder, files, groups }: Confinement): Promise<string[]> => {
   if (process.getuid?.() !== 0) return ['setpriv', '--no-new-privs'];
   probed ??= Promise.all([probeUidRange(), canRunWith(isolate)]);
   const [uids, canIsolate] = await probed;
@@ -50,7 +54,7 @@ const dropPrivileges = async ({ folder, files }: Confinement): Promise<string[]>
   const uid = randomInt(uids.first, uids.last + 1);
   await chmod(folder, 0o711);
   for (const name of files) await chown(join(folder, name), uid, uid);
-  return [...prefix, ...runAs(uid)];
+  return [...prefix, ...runAs(uid, groups)];
 };
 
 /** `consume` reads the tool's standard output. If it throws, or the signal aborts, the tool is killed and that error comes out. */
@@ -70,8 +74,12 @@ export const runConfined = async <Output>(
     cwd: folder,
     // By default, glibc reserves 64 MiB of address space for each thread.
     env: { PATH: '/usr/sbin:/usr/bin:/sbin:/bin', LC_ALL: 'C.UTF-8', MALLOC_ARENA_MAX: '1' },
-    stdio: ['ignore', 'pipe', 'pipe'],
+    stdio: 'pipe',
   });
+  // The tool may end before it has read everything.
+  child.stdin.on('error', () => {});
+  if (confinement.input) confinement.input.pipe(child.stdin);
+  else child.stdin.end();
   // When a child exits, Node discards the output that nobody has begun to read.
   const stdout = child.stdout.pipe(new PassThrough());
   let stderr = '';

@@ -22,6 +22,7 @@ export const openBackupPicks = (
     keys: () => portableKeys(core.cluster),
     content: chunks.content,
     single: chunks.single,
+    files: services.rewind.files,
     records: services.pickRecords,
     servers: services.compute.rewinds,
     network: services.network.store,

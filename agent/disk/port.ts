@@ -166,6 +166,18 @@ export interface PortableDisks {
     dataKey: Uint8Array,
     signal?: AbortSignal,
   ): AsyncIterable<Extent>;
+  /** Random access, which fetches only the chunks that it needs. `outside` is as for `readPortable`. */
+  openReader(
+    disk: PortableDisk,
+    signal: AbortSignal,
+    outside?: { readonly readChunk: ReadStoredChunk; readonly dataKey: Uint8Array },
+  ): DiskReader;
+}
+
+export interface DiskReader {
+  readonly sizeBytes: number;
+  /** Any byte range. Throws RANGE_NOT_SATISFIABLE past the end. */
+  read(offset: number, length: number): Promise<Uint8Array>;
 }
 
 export interface RevertOptions {

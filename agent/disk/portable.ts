@@ -204,6 +204,25 @@ export const openPortableDisks = (parts: Parts): PortableDisks => ({
     for await (const { isImage: _, ...piece } of chunks) yield piece;
   },
   adopt: (id, disk) => adopt(parts, id, disk),
+  openReader(disk, signal, outside) {
+    const { root, sizeBytes } = checked(disk);
+    const store = outside ? outsideStore(parts, outside.readChunk, outside.dataKey, signal) : parts.store;
+    return {
+      sizeBytes,
+      async read(offset, length) {
+        if (offset + length > sizeBytes)
+          throw new ShoalError(
+            'RANGE_NOT_SATISFIABLE',
+            `Cannot read ${length} bytes at ${offset} of ${sizeBytes}`,
+          );
+        const skipped = offset % blockBytes;
+        const blocks = Buffer.alloc(Math.ceil((skipped + length) / blockBytes) * blockBytes);
+        const fill = (): Promise<boolean> => store.read(root, (offset - skipped) / blockBytes, blocks);
+        await (outside ? fill() : retry(parts.runtime, { signal, forMs: callWaitMs }, fill));
+        return blocks.subarray(skipped, skipped + length);
+      },
+    };
+  },
   async *readPortable(disk, readChunk, dataKey, signal = parts.stopping) {
     const attempt = <T>(work: () => Promise<T>): Promise<T> => {
       signal.throwIfAborted();

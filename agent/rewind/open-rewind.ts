@@ -7,12 +7,14 @@ import type { Journal } from '../journal/port.ts';
 import type { LedKeys, Tables } from '../table/port.ts';
 import { openCaptures } from './captures.ts';
 import type { Context } from './context.ts';
-import type { Captures, Copies } from './port.ts';
+import { openGuestFiles } from './files/guest-files.ts';
+import type { Captures, Copies, GuestFiles } from './port.ts';
 import { rewindResources } from './project-resources.ts';
 import { openRecords } from './records.ts';
 import { keepPresent, prepareRewind } from './rewind.ts';
 import { serveRewind } from './serve.ts';
 import { serveExport } from './serve-export.ts';
+import { servePointFiles } from './serve-files.ts';
 import { openWatcher, type Watcher } from './watcher.ts';
 
 interface RewindParts extends Omit<Context, 'records'> {
@@ -26,6 +28,7 @@ interface RewindParts extends Omit<Context, 'records'> {
 export interface Rewind extends Omit<Watcher, 'poke'> {
   readonly captures: Captures;
   readonly copies: Copies;
+  readonly files: GuestFiles;
   readonly projectResources: ProjectResources;
 }
 
@@ -37,6 +40,8 @@ export const openRewind = (parts: RewindParts): Rewind => {
   const { poke, ...watcher } = openWatcher(context, tables);
   const [http, captures] = [frame(parts.http, parts.journal), openCaptures(context)];
   serveExport({ ...context, disks: parts.disks, captures }, http);
+  const files = openGuestFiles(parts.runtime);
+  servePointFiles({ ...context, disks: parts.disks, files }, http);
   serveRewind(context, {
     http,
     poke,
@@ -45,6 +50,7 @@ export const openRewind = (parts: RewindParts): Rewind => {
   return {
     ...watcher,
     captures,
+    files,
     copies: { createServer: servers.createCopy, createVolume: volumes.createCopy },
     projectResources: rewindResources(context),
   };

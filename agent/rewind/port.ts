@@ -2,8 +2,10 @@
  * Restore points, as backups use them (docs/design/rewind.md). Every call works from any host, and may throw a
  * retryable error such as QUORUM_MISSED.
  */
+
+import type { FileMessage, FileRequest } from '../../proto/rest/cluster/saved-file.ts';
 import type { DiskContents, SavedServer, ServerCopy } from '../compute/rewind/saved-server.ts';
-import type { SnapshotRef } from '../disk/port.ts';
+import type { DiskReader, SnapshotRef } from '../disk/port.ts';
 import type { Caller, SavedVolume, VolumeCopy } from '../volume/port.ts';
 
 /** What has restore points. */
@@ -72,4 +74,23 @@ export interface Copies {
   /** Its own disks are replicated, and its volumes are new ones that go with it. It is still building. */
   createServer(caller: Caller, copy: ServerCopy, signal?: AbortSignal): Promise<void>;
   createVolume(caller: Caller, copy: VolumeCopy, signal?: AbortSignal): Promise<void>;
+}
+
+export interface GuestDisk {
+  /** Undefined if the copy lacks this disk. */
+  readonly reader: DiskReader | undefined;
+  readonly serial?: string | undefined;
+}
+
+/** A message, or the next bytes of the file. */
+export type FilePiece = FileMessage | Uint8Array;
+
+export interface GuestFiles {
+  /** The caller must have checked who may read the disks. A project's requests run one at a time. */
+  read(
+    projectId: string,
+    disks: readonly GuestDisk[],
+    request: FileRequest,
+    signal: AbortSignal,
+  ): AsyncIterable<FilePiece>;
 }

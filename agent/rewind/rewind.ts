@@ -79,7 +79,12 @@ export const deletePoint = async (context: Context, subject: Subject, pointId: s
 const pointAt = (points: readonly Point[], moment: Moment): Point | undefined =>
   points.findLast(({ id, atMs }) => ('pointId' in moment ? id === moment.pointId : atMs <= moment.atMs));
 
-const selectPoint = (found: Found, timeline: Timeline, moment: Moment): Point => {
+export const selectPoint = (
+  found: Found,
+  timeline: Timeline,
+  moment: Moment,
+  action: 'rewind' | 'read' = 'rewind',
+): Point => {
   const subject = subjectIn(found);
   const points = usersPoints(timeline);
   const point = pointAt(points, moment);
@@ -90,7 +95,11 @@ const selectPoint = (found: Found, timeline: Timeline, moment: Moment): Point =>
   const oldest = points[0]
     ? `its oldest point is of ${new Date(points[0].atMs).toISOString()}`
     : 'it has no restore points';
-  throw new ShoalError('CONFLICT', `Cannot rewind ${subject.kind} ${subject.id} to that time: ${oldest}`);
+  const when = action === 'rewind' ? 'to' : 'at';
+  throw new ShoalError(
+    'CONFLICT',
+    `Cannot ${action} ${subject.kind} ${subject.id} ${when} that time: ${oldest}`,
+  );
 };
 
 /** Nobody can delete the point while `work` runs. */
@@ -124,7 +133,7 @@ const withPoint = async (
 };
 
 /** Without the volumes that the project has deleted or given away, even if their snapshots are not removed yet. */
-const readOwnDisks = async (context: Context, server: Server, point: Point) => {
+export const readOwnDisks = async (context: Context, server: Server, point: Point) => {
   const { saved, disks: all } = await readServerPoint(context, subjectIn({ server }), point);
   const disks = { ...all };
   const lost: string[] = [];
@@ -158,7 +167,7 @@ export const rewind = (
   });
 
 /** An attached volume is in its server's points too, and one of those may be nearer to the moment than its own. */
-const sourceOfCopy = async (
+export const sourceOfCopy = async (
   context: Context,
   volume: SavedVolume,
   moment: Moment,

@@ -2,7 +2,7 @@
  * Streams a server's disks from a hidden point that lasts as long as the request. If this host dies, the point expires.
  */
 import { encodeData, encodeMessage } from '../../proto/disk-stream.ts';
-import { asShoalError, ShoalError } from '../../proto/error.ts';
+import { ShoalError } from '../../proto/error.ts';
 import {
   type ExportedMachine,
   type ExportMessage,
@@ -15,7 +15,6 @@ import { pluggedDisksOf } from '../compute/host/description.ts';
 import type { Server } from '../compute/records.ts';
 import type { DiskCatalog, SnapshotRef } from '../disk/port.ts';
 import type { Api } from '../http/frame.ts';
-import { hideHostPaths } from '../http/host-paths.ts';
 import { requireRoom } from '../membership/storage-room.ts';
 import { blocksOf } from '../volume/image/blocks.ts';
 import type { Context } from './context.ts';
@@ -24,6 +23,7 @@ import type { CaptureRef, Captures } from './port.ts';
 import { readServerPoint } from './read-point.ts';
 import type { Point, Timeline } from './records.ts';
 import { findSubject, missingSubject, subjectIn } from './sources.ts';
+import { streamFrames } from './stream-frames.ts';
 import { drawPointId, takePoint } from './take-point.ts';
 
 type Parts = Context & {
@@ -99,27 +99,15 @@ async function* framesOf(
   }
 }
 
-/** The status is sent first, so a failure becomes the last message. */
 async function* answerOf(parts: Parts, server: Server, signal: AbortSignal): AsyncGenerator<Uint8Array> {
   const capture = { subject: subjectIn({ server }), pointId: pointPrefix + drawPointId(parts) };
-  const frames = framesOf(parts, server, capture, signal);
   try {
-    for (let next = frames.next(); ; ) {
-      const beat = Promise.withResolvers<undefined>();
-      const cancel = parts.runtime.timers.after(exportBeatMs, () => beat.resolve(undefined));
-      const step = await Promise.race([next, beat.promise]).finally(cancel);
-      if (step?.done) return;
-      yield step?.value ?? message({ waiting: true });
-      if (step) next = frames.next();
-    }
-  } catch (thrown) {
-    const error = asShoalError(thrown);
-    const isBug = error.code === 'INTERNAL';
-    if (isBug) parts.runtime.log.error('an export has failed', { server: server.id, error });
-    const text = isBug ? 'The export has failed. The agent log has the reason' : hideHostPaths(error.message);
-    yield message({ error: { code: error.code, message: text } });
+    yield* streamFrames(
+      parts.runtime,
+      `export of server ${server.id}`,
+      framesOf(parts, server, capture, signal),
+    );
   } finally {
-    await frames.return(undefined);
     await parts.captures.release(capture).catch(() => {});
   }
 }

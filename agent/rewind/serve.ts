@@ -85,19 +85,25 @@ interface ServeParts {
   hasProject(id: string): Promise<boolean>;
 }
 
+export const requireSubject = async (
+  context: Context,
+  kind: Subject['kind'],
+  { caller, params: { id = '' } }: Call,
+): Promise<Found> => {
+  context.formats.require(formatLevel, 'use restore points');
+  const found = await findSubject(context, {
+    kind,
+    id,
+    ...(!caller.isAdmin && { projectId: caller.projectId }),
+  });
+  if (!found || !(caller.isAdmin || subjectIn(found).projectId === caller.projectId))
+    throw missingSubject({ kind, id });
+  return found;
+};
+
 const serveSubject = (context: Context, { http, poke }: ServeParts, kind: Subject['kind']): void => {
   const routes = rewindRoutes[kind];
-  const find = async ({ caller, params: { id = '' } }: Call): Promise<Found> => {
-    context.formats.require(formatLevel, 'use restore points');
-    const found = await findSubject(context, {
-      kind,
-      id,
-      ...(!caller.isAdmin && { projectId: caller.projectId }),
-    });
-    if (!found || !(caller.isAdmin || subjectIn(found).projectId === caller.projectId))
-      throw missingSubject({ kind, id });
-    return found;
-  };
+  const find = (call: Call): Promise<Found> => requireSubject(context, kind, call);
 
   http.serve(routes.list, async (call) => ({ body: await timelineView(context, await find(call)) }));
 

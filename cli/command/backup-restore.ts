@@ -4,6 +4,7 @@ import type { Command } from 'commander';
 import { type ErrorCode, errorTable, isTransient, ShoalError } from '../../proto/error.ts';
 import type { BackupChoice, PickedItem, PickKind, ShownPick } from '../../proto/rest/cluster/backup-pick.ts';
 import { bytes, type Column, printList, printOne, say } from '../output.ts';
+import { getsFile } from './get-file.ts';
 import { online, settingsOf } from './options.ts';
 import { type Wait, waitOption } from './wait.ts';
 
@@ -165,6 +166,20 @@ const list = async (_: unknown, command: Command): Promise<void> => {
   ]);
 };
 
+const addGet = (get: Command, kind: Exclude<PickKind, 'project'>): void => {
+  const what = kind === 'bucket' ? 'an object' : 'a file';
+  const command = withChoice(
+    get
+      .command(`${kind} <name>`)
+      .description(`download ${what} of a ${kind}; FILE may be - for standard output`),
+    `default: the newest that holds the ${kind}`,
+  ).option('--project <name>', 'admins: the project that had it');
+  getsFile(command, kind, (name, request, signal) => {
+    const body = { kind, name, ...choiceOf(command.opts()), ...request };
+    return settingsOf(command).operator.send('POST /backup-file', { body, signal });
+  });
+};
+
 export const backupRestoreCommands = (backup: Command): void => {
   withChoice(
     backup.command('contents').description('list the servers, volumes and buckets that you can restore'),
@@ -172,6 +187,10 @@ export const backupRestoreCommands = (backup: Command): void => {
   )
     .option('--project <name>', 'admins: only of this project')
     .action(contents);
+  const get = backup
+    .command('get')
+    .description('download one file or object from a backup, or list a folder');
+  for (const kind of ['server', 'volume', 'bucket'] as const) addGet(get, kind);
   const restore = backup.command('restore').description('restore one thing into the running cluster');
   addKind(restore, 'server', 'restore a server with its volumes');
   addKind(restore, 'volume', 'restore a volume with its snapshots');

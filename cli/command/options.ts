@@ -68,6 +68,10 @@ export const settingsOf = (command: Command): Settings => {
         connected ??= await connectOperator(choice);
         return connected.call(line, ...rest);
       },
+      async send(line, ...rest) {
+        connected ??= await connectOperator(choice);
+        return connected.send(line, ...rest);
+      },
     },
   };
 };

@@ -10,6 +10,7 @@ import { showing, verb } from '../resource/verbs.ts';
 import { follow } from '../server/instance-actions.ts';
 import { servers, waitForStart } from '../server/servers.ts';
 import { volumes } from '../volume/volumes.ts';
+import { getsFile } from './get-file.ts';
 import { settingsOf } from './options.ts';
 import { type Wait, waitOption, waitUntil } from './wait.ts';
 
@@ -69,6 +70,24 @@ const addPointVerbs = (point: Command, noun: Noun): void => {
         body: { keep },
       }),
   );
+
+  const get = verb(
+    point,
+    `get <${noun}>`,
+    'download a file from a restore point; FILE may be - for standard output',
+  ).option(
+    '--at <time>',
+    'the id of a point, a time or an age such as "10m ago" (default: the newest point)',
+  );
+  getsFile(get, noun, async (wanted, request, signal) => {
+    const api = await settingsOf(get).client();
+    const { at } = get.opts<{ at?: string }>();
+    return api.cluster.send(`POST /${noun}s/:id/restore-point-file`, {
+      id: await idOf(api, noun, wanted),
+      body: { ...request, at: at && withLocalZone(at, Date.now()) },
+      signal,
+    });
+  });
 
   verb(point, `delete <${noun}> <point...>`, 'delete restore points').action(
     async (wanted: string, pointIds: string[], _: unknown, command: Command) => {

@@ -2,35 +2,21 @@
 import { type FileHandle, lstat } from 'node:fs/promises';
 import { fillFileAtomic } from '../../agent/base/atomic-file.ts';
 import { neutron } from '../../proto/client/network.ts';
-import { type DataFrame, decodeFrames, type Frame } from '../../proto/disk-stream.ts';
+import type { DataFrame } from '../../proto/disk-stream.ts';
 import { ShoalError } from '../../proto/error.ts';
 import type { ExportMessage } from '../../proto/rest/cluster/server-export.ts';
 import type { Server } from '../../proto/rest/compute/server-answer.ts';
 import { MiB } from '../../proto/units.ts';
 import { baseCompute, type Client } from '../client.ts';
+import { brokenOff, frameReader } from '../frames.ts';
 import { quoted } from '../import/machine.ts';
 import { progressSteps } from '../import/progress-steps.ts';
 import { say } from '../output.ts';
 import { unlessMissing } from '../resource/kind.ts';
+import { writeFailure } from '../user-file.ts';
 import type { OvfContent } from './ovf-text.ts';
 import { vmdkStream } from './vmdk-stream.ts';
 import { writeOva } from './write-ova.ts';
-
-const brokenOff = (cause?: unknown): ShoalError =>
-  new ShoalError('UNREACHABLE', 'The export has broken off, because the connection was lost. Run it again', {
-    cause,
-  });
-
-/** Skips `waiting`, and throws an `error`. */
-const nextOf = async (frames: AsyncIterator<Frame>): Promise<DataFrame | ExportMessage> => {
-  for (;;) {
-    const { done, value } = await frames.next().catch((cause: unknown) => Promise.reject(brokenOff(cause)));
-    if (done) throw brokenOff();
-    const next = 'message' in value ? (JSON.parse(value.message) as ExportMessage) : value;
-    if ('error' in next) throw new ShoalError(next.error.code, next.error.message);
-    if (!('waiting' in next)) return next;
-  }
-};
 
 const nicsOf = async (api: Client, serverId: string): Promise<OvfContent['nics']> => {
   const { interfaceAttachments } = await baseCompute(api).call('GET /servers/:serverId/os-interface', {
@@ -49,18 +35,17 @@ const receive = async (api: Client, { id, name }: Server, handle: FileHandle): P
   const leave = new AbortController();
   using progress = progressSteps();
   try {
-    const { body } = await api.cluster.send('POST /servers/:id/export', { id, signal: leave.signal });
-    if (!body) throw brokenOff();
-    const frames = decodeFrames(body);
-    const first = await nextOf(frames);
-    if (!('machine' in first)) throw brokenOff();
+    const answer = await api.cluster.send('POST /servers/:id/export', { id, signal: leave.signal });
+    const nextFrame = frameReader<ExportMessage>('export', answer);
+    const first = await nextFrame();
+    if (!('machine' in first)) throw brokenOff('export');
     for (const note of first.machine.notes) say(`Note: ${note}`);
     const disks = first.machine.disks.map((disk) => ({
       ...disk,
       sizeBytes: Math.ceil(disk.sizeBytes / MiB) * MiB,
     }));
     async function* grainsOf(label: string, sizeBytes: number): AsyncGenerator<DataFrame> {
-      for (let next = await nextOf(frames); 'bytes' in next; next = await nextOf(frames)) {
+      for (let next = await nextFrame(); 'bytes' in next; next = await nextFrame()) {
         progress.show(label, next.offset, sizeBytes);
         yield next;
       }
@@ -91,12 +76,6 @@ export const exportServer = async (
     const size = await fillFileAtomic(file, (handle) => receive(api, server, handle), { mode: 0o600, draft });
     return { id: server.id, name: server.name, file, size };
   } catch (cause) {
-    const { syscall, code, message } = cause as NodeJS.ErrnoException;
-    if (!syscall) throw cause;
-    throw new ShoalError(
-      code === 'ENOSPC' ? 'DISK_FULL' : 'BAD_REQUEST',
-      `Cannot write ${quoted(file)}: ${message}`,
-      { cause },
-    );
+    throw writeFailure(file, cause);
   }
 };

@@ -10,6 +10,7 @@ import type { Client } from '../client.ts';
 import { showingProgress, uploadImage } from '../image/create.ts';
 import { formatsOfFile } from '../image/format.ts';
 import { libraryOf } from '../image/images.ts';
+import { cleanUpAlways } from '../interrupt.ts';
 import type { Image, ImageFields } from '../library/api.d.ts';
 import { hashOfFile } from '../library/upload.ts';
 import { say } from '../output.ts';
@@ -39,17 +40,7 @@ const downloadFolder = (): Disposable & { readonly path: string } => {
   for (const left of readdirSync(parent).map((name) => join(parent, name)))
     if (Date.now() - (statSync(left, { throwIfNoEntry: false })?.mtimeMs ?? 0) > dayMs) remove(left);
   const path = mkdtempSync(join(parent, 'image-'));
-  const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
-  const dispose = (): void => {
-    for (const signal of signals) process.off(signal, interrupt);
-    remove(path);
-  };
-  const interrupt = (signal: NodeJS.Signals): void => {
-    dispose();
-    process.kill(process.pid, signal);
-  };
-  for (const signal of signals) process.on(signal, interrupt);
-  return { path, [Symbol.dispose]: dispose };
+  return { path, ...cleanUpAlways(() => remove(path)) };
 };
 
 export const hasNoData = ({ status }: Image): boolean =>

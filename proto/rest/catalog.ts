@@ -1,6 +1,7 @@
 /** The routes of all APIs, from which the client's types and the OpenAPI document are made. */
 import { adminRoutes } from './cluster/admin.ts';
 import { rewindRoutes } from './cluster/rewind.ts';
+import { savedFileRoutes } from './cluster/saved-file.ts';
 import { exportServer } from './cluster/server-export.ts';
 import { clusterRoutes } from './cluster.ts';
 import { computeRoutes } from './compute.ts';
@@ -36,7 +37,7 @@ const tables = {
   ],
   loadBalancer: [balancerRoutes, partRoutes, emptyListRoutes],
   object: objectRoutes,
-  cluster: [clusterRoutes, rewindRoutes, exportServer, socketRoutes],
+  cluster: [clusterRoutes, rewindRoutes, exportServer, savedFileRoutes, socketRoutes],
 } as const;
 
 type RoutesIn<Table> = Table extends { readonly method: string }

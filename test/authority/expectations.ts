@@ -337,10 +337,12 @@ const cluster = [
     body: { policy: 'off' },
   }),
   allow(writers, 'rewindServer rewindVolume', { body: { to: '1d ago' } }),
+  allow(writers, 'getServerPointFile getVolumePointFile', { body: { path: '/x', at: '1d ago' } }),
   allow(admin, 'setProjectRewindQuota', { body: { quotaGiB: null } }),
   // With backups and restores to ask for, test/backup/pick.test.ts checks who sees which.
   allow(anyProject, 'listBackupContents listRestores showRestore'),
   allow(anyMember, 'cancelRestore'),
+  allow(anyMember, 'getBackupFile', { body: { kind: 'server', name: 'x', path: '/x' } }),
   allow(anyMember, 'startRestore', { body: { kind: 'server', name: 'x' } }),
   allow(anyone, 'ping checkReady listEndpoints'),
   allow(

@@ -1,10 +1,10 @@
-/** Restoring a bucket into a running cluster. */
-
+/** Restoring a bucket into a running cluster, and getting one object. */
 import { createHash, randomBytes } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import { dataName } from '../../agent/backup/archive/names.ts';
+import { describeResource } from '../../agent/backup/run/units.ts';
 import { packParts } from '../../agent/object/multipart/long-parts.ts';
 import { partContents } from '../../agent/object/multipart/part-contents.ts';
 import { partKey } from '../../agent/object/records.ts';
@@ -53,16 +53,8 @@ const clientOf = ({ call }) => {
   return { ok, putParts, empty };
 };
 
-test('a bucket comes back with versions, parts, encryption and settings, and shares nothing with the original', async (t) => {
-  const rig = await openPickRig(t);
-  const { s3, restore, call } = rig;
-  const { ok, putParts, empty } = clientOf(s3);
-  const [body, parts] = [randomBytes(20_000), [randomBytes(5 * MiB), randomBytes(100)]];
-  await ok('PUT', '/photos', {
-    headers: { 'x-amz-acl': 'public-read', 'x-amz-object-ownership': 'ObjectWriter' },
-  });
-  await putParts('/photos/long', parts, customer);
-  // As an object whose list of chunks is too long for its row.
+/** Stores `photos/long` as an object whose list of chunks is too long for its row. */
+const makeLong = async (s3) => {
   const { records, containers } = s3.objects;
   const { id } = await containers.find('p1', 'photos');
   const { parts: listed, ...row } = await records.objects.get(id, 'long');
@@ -73,6 +65,18 @@ test('a bucket comes back with versions, parts, encryption and settings, and sha
     content: { kind: 'chunks', chunks: [] },
     long: packParts(row.upload, listed),
   });
+};
+
+test('a bucket comes back with versions, parts, encryption and settings, and shares nothing with the original', async (t) => {
+  const rig = await openPickRig(t);
+  const { s3, restore, call } = rig;
+  const { ok, putParts, empty } = clientOf(s3);
+  const [body, parts] = [randomBytes(20_000), [randomBytes(5 * MiB), randomBytes(100)]];
+  await ok('PUT', '/photos', {
+    headers: { 'x-amz-acl': 'public-read', 'x-amz-object-ownership': 'ObjectWriter' },
+  });
+  await putParts('/photos/long', parts, customer);
+  await makeLong(s3);
   await ok('PUT', '/photos?versioning', {
     body: '<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>',
   });
@@ -108,6 +112,12 @@ test('a bucket comes back with versions, parts, encryption and settings, and sha
   await check('second', 'member:p2');
   await empty('second', 'member:p2');
   t.is(s3.content.chunks.size, 0);
+
+  const getFile = (path) => rig.getFile({ ...photos, path });
+  t.is(`${await getFile('reef')}`, 'short');
+  t.true((await getFile('joined')).equals(Buffer.concat(parts)));
+  await t.throwsAsync(getFile('gone'), { code: 'NOT_FOUND' });
+  await t.throwsAsync(getFile('long'), { message: /customer's key/ });
 
   t.like(await restore(photos), { status: 'succeeded' });
   await check('photos');
@@ -238,4 +248,57 @@ test('a damaged bucket gives what is intact and names the rest, and no large obj
   t.deepEqual([await read('copy/note'), await read('copy/dynamic')], ['second', 404]);
   t.regex((await call('POST', '/restores', { ...films, as: 'copy' })).text, /only in part/);
   t.deepEqual((await home.checks.get('t1')).damagedIds, [manifest.id]);
+});
+
+test('one object of a backup is what a GET gave, and only for members of its project', async (t) => {
+  const { s3, world, backUp, getFile } = await openPickRig(t);
+  const swift = async (method, path, body?, headers = {}) => {
+    const answer = await fetch(s3.swift + path, {
+      method,
+      body,
+      headers: { 'x-auth-token': 'member:p1', ...headers },
+    });
+    t.true(answer.ok, path);
+    return Buffer.from(await answer.arrayBuffer());
+  };
+  const putStatic = (name, segments) =>
+    swift('PUT', `/photos/${name}?multipart-manifest=put`, JSON.stringify(segments));
+  for (const name of ['photos', 'parts']) await swift('PUT', `/${name}`);
+  for (const name of ['parts/a/1', 'parts/a/2', 'parts/b', 'photos/2026/é *', 'photos/2026/may/x'])
+    await swift('PUT', `/${name}`, randomBytes(20_000));
+  await putStatic('static', [{ path: 'parts/a/2', range: '5-99' }, { data: 'aGk=' }, { path: 'parts/a/1' }]);
+  await putStatic('nested', [{ path: 'photos/static', range: '96-200' }]);
+  await putStatic('changed', [{ path: 'parts/b' }]);
+  await swift('PUT', '/parts/b', randomBytes(20_000));
+  await swift('PUT', '/photos/empty', '');
+  await swift('PUT', '/photos/dynamic', '', { 'x-object-manifest': 'parts/a/' });
+  await swift('PUT', '/photos/unsaved', '', { 'x-object-manifest': 'elsewhere/a/' });
+  await swift('PUT', '/photos/link', '', { 'x-symlink-target': 'photos/static' });
+  await swift('PUT', '/photos/foreign', '', {
+    'x-symlink-target': 'parts/b',
+    'x-symlink-target-account': 'AUTH_p2',
+  });
+  await clientOf(s3).putParts('/photos/long', [randomBytes(20_000)], managed);
+  await makeLong(s3);
+  await backUp();
+  const get = (path, token?) => getFile({ ...photos, path }, token);
+
+  await get('2026/may/x');
+  t.is(world.fetchCount, 1);
+  for (const path of ['2026/é *', 'empty', 'static', 'nested', 'dynamic', 'link', 'long'])
+    t.true((await get(path)).equals(await swift('GET', `/photos/${path}`)), path);
+  for (const path of ['changed', 'unsaved', 'foreign']) await t.throwsAsync(get(path), { code: 'CONFLICT' });
+  t.like(await getFile({ ...photos, path: '2026', list: true }), [
+    { name: 'may', type: 'folder' },
+    { name: 'é *', type: 'file', sizeBytes: 20_000 },
+  ]);
+  await t.throwsAsync(get('empty', 'member:p2'), { message: /^404/ });
+  await t.throwsAsync(get('empty', 'reader:p1'), { message: /^403/ });
+  await t.throwsAsync(getFile({ ...photos, path: 'empty', project: 'p1' }, 'member:p2'), { message: /^403/ });
+  world.before = () => Promise.reject(new ShoalError('DAMAGED', '/mnt/nas'));
+  await t.throwsAsync(get('dynamic'), { code: 'DAMAGED', message: /another backup$/ });
+  await t.throwsAsync(get('dynamic', 'admin:p0'), { message: /\/mnt\/nas/ });
+  const warnings = [describeResource({ kind: 'bucket', id: 'parts', name: 'parts', projectId: 'p1' })];
+  const { id: backup } = await backUp({ facts: { warnings } });
+  await t.throwsAsync(getFile({ ...photos, path: 'dynamic', backup }), { message: /could not read all/ });
 });

@@ -9,6 +9,7 @@ import * as balancerModel from '../../agent/network/balancer/collections.ts';
 import * as model from '../../agent/network/model/collections.ts';
 import { networkResources } from '../../agent/network/project-resources.ts';
 import { bucketRows } from '../../agent/object/saved-bucket.ts';
+import { receive } from '../../cli/backup/receive-file.ts';
 import { callApi } from '../compute/cloud.ts';
 import { startApi } from '../fake/http.ts';
 import { hurriedRuntime, untilSettled } from '../fake/idle.ts';
@@ -142,6 +143,7 @@ export const openPickRig = async (t, formatLevel?) => {
           disks: cloud.disks.onHost(api.id),
         },
         ...{ objects: s3.objects, content: s3.content, keys: () => keys, archives: { open } },
+        files: { read: (...call) => api.rewind.files.read(...call) },
         targets: { list: async () => [home.target], choose: async () => home.target },
         single: {
           put: async (id, _body, user) => void world.held.add(`${id} ${user}`),
@@ -186,6 +188,19 @@ export const openPickRig = async (t, formatLevel?) => {
   return {
     ...{ ...rig, s3, folder, home, world, hosts, backUp, call, start, show, ended, neutron },
     restore: async (body, token?) => ended(await start(body, token), token),
+    /** A file's bytes, or with `list` the entries. */
+    async getFile(body, token = 'member:p1', url = `${hosts.at(-1).url}/cluster/v1/backup-file`) {
+      const headers = { 'x-auth-token': token, 'content-type': 'application/json' };
+      const answer = await fetch(url, { method: 'POST', headers, body: JSON.stringify(body) });
+      if (!answer.ok) throw new Error(`${answer.status} ${await answer.text()}`);
+      const pieces = [];
+      const { entries } = await receive(
+        async () => answer,
+        async (bytes) => pieces.push(bytes),
+        () => {},
+      );
+      return body.list ? entries : Buffer.concat(pieces);
+    },
     /** The first host stops without a word, and another takes its jobs over. */
     async replaceHost() {
       await hosts[0].stop();

@@ -408,3 +408,30 @@ test("a port on another project's network comes back only while a policy shares 
   await neutron('DELETE', `/rbac-policies/${policy.id}`);
   t.regex((await restorePort()).notes.join(), /no longer shared/);
 });
+
+test("files are read from a server's disks as they were, without another project's volume", async (t) => {
+  const rig = await openPickRig(t);
+  const { id, volumeId, path } = await rig.newServer();
+  await rig.writeAll(id, 'old');
+  await rig.take(path);
+  await rig.backUp();
+  await rig.writeAll(id, 'new');
+  // test/rewind/files.slow.test.ts has real file systems.
+  rig.api.rewind.files.read = async function* (_project, disks) {
+    for (const { reader, serial } of disks)
+      if (reader) yield { entry: [`${await reader.read(0, 3)}`, serial] };
+  };
+  const top = { path: '/', list: true };
+  const ofPoint = (path) =>
+    rig.getFile(top, undefined, `${rig.api.url}/cluster/v1${path}/restore-point-file`);
+  const [root, volume] = [
+    ['old', (await rig.record(id)).disks[0].id],
+    ['old', volumeId],
+  ];
+  t.deepEqual(await rig.getFile({ ...top, kind: 'server', name: id }), [root, volume]);
+  t.deepEqual(await ofPoint(path), [root, volume]);
+  t.like(await ofPoint(`/volumes/${volumeId}`), [['old']]);
+  await rig.detach(id, volumeId);
+  await rig.transfer(volumeId, 'member:p2');
+  t.deepEqual(await ofPoint(path), [root]);
+});

@@ -213,6 +213,12 @@ test('a copy of its chunks is the disk: read from outside, or adopted with its s
       sizeBytes,
     );
   t.true(second.bytes.equals(await readOutside(new Uint8Array(32))));
+  const outside = { readChunk: async ({ id }) => copies.get(id).bytes, dataKey: new Uint8Array(32) };
+  for (const from of [undefined, outside]) {
+    const { read } = disks.openReader(second.disk, signal, from);
+    t.true(second.bytes.subarray(3584, 23_584).equals(await read(3584, 20_000)));
+    await t.throwsAsync(read(sizeBytes - 1, 2), { code: 'RANGE_NOT_SATISFIABLE' });
+  }
   await t.throwsAsync(readOutside(new Uint8Array(32).fill(1)), { code: 'DAMAGED' });
 
   const chunks = [...copies.values()].map(({ piece }) => piece);

@@ -18,6 +18,9 @@ export const answersWithoutSchema = {
   'object.showCrossDomain': ['application/xml', 'The policy file of old browser plug-ins.'],
   'cluster.exportVolume': ['*/*', 'A stream of JSON events, one per line, for as long as the export lasts.'],
   'cluster.exportServer': ['application/octet-stream', 'Frames that describe the server and hold its disks.'],
+  'cluster.getServerPointFile': ['application/octet-stream', 'Frames that hold a file or a listing.'],
+  'cluster.getVolumePointFile': ['application/octet-stream', 'Frames that hold a file or a listing.'],
+  'cluster.getBackupFile': ['application/octet-stream', 'Frames that hold a file or a listing.'],
 };
 const byteBodies = ['image.uploadImage', 'image.stageImage', 'object.putObject', 'volume.writeVolumeData'];
 

@@ -155,6 +155,16 @@ export const fakeDisks = (
       for (const { id: snapshotId, disk } of saved)
         snapshots.set(keyOf({ diskId: id, snapshotId }), { projectId: disk.projectId, ...dataOf(disk) });
     },
+    openReader: (disk) => ({
+      sizeBytes: disk.sizeBytes,
+      async read(offset, length) {
+        const into = Buffer.alloc(length);
+        for (const [at, bytes] of dataOf(disk).blocks)
+          if (at + bytes.length > offset)
+            Buffer.from(bytes).copy(into, Math.max(0, at - offset), Math.max(0, offset - at));
+        return into;
+      },
+    }),
     async *readPortable(disk) {
       for (const [offset, bytes] of dataOf(disk).blocks) yield { offset, bytes };
     },

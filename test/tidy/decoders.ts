@@ -21,6 +21,7 @@ export const elsewhere: Readonly<Record<string, string>> = {
   'agent/base/atomic-file.ts': 'gives bytes as they are',
   'agent/rewind/read-point.ts': 'own rows only',
   'agent/rewind/records.ts': 'own rows only',
+  'agent/rewind/rewind.ts': 'own rows only',
   'proto/xml.ts': 'the S3 targets, and the seeded tests in test/import/formats.test.ts',
   'proto/disk-stream.ts': 'seeded test in test/import/formats.test.ts',
   'proto/rewind.ts': 'the seeded test in test/rewind/policies.test.ts',

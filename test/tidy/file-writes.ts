@@ -107,6 +107,7 @@ export const exceptions = {
     'agent/disk/process/spool.ts': 1,
     'agent/hypervisor/remote/machine.ts': 1,
     'agent/image/disk/workspace.ts': 4,
+    'agent/rewind/files/appliance.ts': 4,
     'cli/kept.js': 3,
     'cli/launch/download.ts': 1,
     'cli/launch/fetched-image.ts': 2,

@@ -12,6 +12,7 @@ import type { Members } from '../../membership/port.ts';
 import type { Store as NetworkStore } from '../../network/store/port.ts';
 import type { Context as Objects } from '../../object/context.ts';
 import type { PortableKeys } from '../../peer/keys/portable-keys.ts';
+import type { GuestFiles } from '../../rewind/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import type { Volumes } from '../../volume/port.ts';
 import type { FindParts } from './find-backup.ts';
@@ -26,6 +27,7 @@ export interface PickParts extends FindParts {
   readonly content: ContentStore;
   readonly single: Pick<SingleChunks, 'put' | 'release'>;
   readonly disks: DiskCatalog;
+  readonly files: GuestFiles;
   readonly servers: ServerRewinds;
   readonly volumes: Volumes;
   readonly network: NetworkStore;

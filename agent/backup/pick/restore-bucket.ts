@@ -95,9 +95,7 @@ const restoreAs = async (
       const rename = (other: string): string => all.get(other)?.name ?? other;
       const plan = planBucket(parts.objects, saved, { from, to, rename, isHome: work.isHome }, notes);
       await checkBucketFits(parts.objects, plan);
-      const what = describeResource({ ...entry, kind: 'bucket' });
-      if (source.manifest.warnings.some((text) => text.includes(what)))
-        notes.push('The backup could not read all of this bucket, so objects may be missing or older.');
+      notes.push(...gapNotes(source, entry));
       if (itemId !== bucketKey(entry))
         notes.push(`It is named ${JSON.stringify(name)}, and the restored objects refer to that name.`);
       for (const other of [...saved.referred.keys()].filter((each) => !all.get(each)?.lost).slice(0, 10))
@@ -133,3 +131,9 @@ const restoreAs = async (
 
 export const restoreBucket = (work: Work, entry: Entry, as: string | null): Promise<Outcome> =>
   restoreAs(work, new Map(), entry, as ?? entry.name, bucketKey(entry));
+
+/** Empty if the backup has all of the bucket. */
+export const gapNotes = ({ manifest }: Work['source'], entry: Entry): string[] =>
+  manifest.warnings.some((text) => text.includes(describeResource({ ...entry, kind: 'bucket' })))
+    ? ['The backup could not read all of this bucket, so objects may be missing or older.']
+    : [];

@@ -14,12 +14,15 @@ import { stageDisks } from './stage-disks.ts';
 
 export const callerOf = ({ projectId, userId, isAdmin }: Work): Caller => ({ projectId, userId, isAdmin });
 
-export const readItem = async <Item extends DisksItem>({ source }: Work, entry: Entry): Promise<Item> => {
+export const readItem = async <Item extends DisksItem>(
+  { source }: Pick<Work, 'source'>,
+  entry: Entry,
+): Promise<Item> => {
   for await (const item of source.read<Item>(entry.data)) if (item.kind === entry.kind) return item;
   throw new TargetError(new ShoalError('DAMAGED', `The backup has no record of ${entry.kind} ${entry.id}`));
 };
 
-export const ageNotes = ({ source }: Work, { atMs }: DisksItem): string[] =>
+export const ageNotes = ({ source }: Pick<Work, 'source'>, { atMs }: DisksItem): string[] =>
   atMs < source.manifest.startedAtMs - clockSlackMs
     ? [`This backup could not capture it, and has it as it was at ${new Date(atMs).toISOString()}.`]
     : [];

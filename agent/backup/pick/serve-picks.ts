@@ -9,6 +9,7 @@ import {
   type PickRequest,
   type ShownPick,
 } from '../../../proto/rest/cluster/backup-pick.ts';
+import { savedFileRoutes } from '../../../proto/rest/cluster/saved-file.ts';
 import { keyedSerial } from '../../base/serial.ts';
 import { gate } from '../../chunk/pacing/gate.ts';
 import { requireChoices } from '../../compute/rewind/same-machine.ts';
@@ -20,7 +21,10 @@ import { principalOf } from '../../http/port.ts';
 import { isProjectId } from '../../identity/project-standing.ts';
 import type { Formats } from '../../membership/formats.ts';
 import { checkContainerName } from '../../object/name.ts';
+import { fileAnswer } from '../../rewind/files/file-answer.ts';
+import type { FilePiece } from '../../rewind/port.ts';
 import { oldestFirst } from '../../table/transaction/collection.ts';
+import { readSaved } from '../files/read-saved.ts';
 import { findSubject, isOwnBackup, listCandidates, narrow, warningsOf } from './find-backup.ts';
 import { endedRestoresKept, formatLevel, lookupsMax, lookupsWaitingMax, openRestoresMax } from './limits.ts';
 import type { PickParts } from './parts.ts';
@@ -60,16 +64,18 @@ export const servePicks = (parts: PickParts & { readonly http: Api; readonly for
   const { store } = records;
   const [turns, lookups] = [keyedSerial('backup lookups of', lookupsWaitingMax), gate(lookupsMax)];
 
+  const rethrow = (error: unknown, isAdmin: boolean): never => {
+    if (!(error instanceof TargetError)) throw error;
+    parts.runtime.log.warn('Cannot read a backup', { error: error.detail });
+    throw new ShoalError(error.code, failureText(failureOf(error), isAdmin));
+  };
+
   /** One at a time for each project. */
   const lookUp = async <Result>({ caller, signal }: Call, work: () => Promise<Result>): Promise<Result> => {
     formats.require(formatLevel, 'restore from a backup');
     return turns
       .run(caller.projectId, () => lookups.run(work, signal), signal)
-      .catch((error: unknown) => {
-        if (!(error instanceof TargetError)) throw error;
-        parts.runtime.log.warn('Cannot read a backup', { error: error.detail });
-        throw new ShoalError(error.code, failureText(failureOf(error), caller.isAdmin));
-      });
+      .catch((error: unknown) => rethrow(error, caller.isAdmin));
   };
 
   /** The project whose resources the caller asks for. Undefined: all. */
@@ -252,6 +258,36 @@ export const servePicks = (parts: PickParts & { readonly http: Api; readonly for
         },
       };
     });
+  });
+
+  http.serve(savedFileRoutes.backup, async (call) => {
+    requireRole(call, 'member');
+    const { body, caller, signal } = call;
+    const { kind, name, path } = body;
+    if (kind === 'bucket' && body.filesystem !== undefined)
+      throw new ShoalError('BAD_REQUEST', 'A bucket has no file systems');
+    const projectId = await ownerFor(call, body);
+    const candidates = await lookUp(call, () => listCandidates(parts, body, signal));
+    const { source, subject } = await lookUp(call, () =>
+      findSubject(candidates, body.backup, { kind, name, projectId }),
+    );
+    const { id, startedAtMs } = source.manifest;
+    call.record(
+      'backup.get_file',
+      subject.id,
+      { kind, backup: id, project: subject.projectId, path },
+      'accepted',
+    );
+    async function* pieces(): AsyncGenerator<FilePiece> {
+      if (body.backup === undefined)
+        for (const note of warningsOf(candidates, caller.isAdmin)) yield { note };
+      try {
+        yield* readSaved(parts, source, { ...subject, kind }, body, signal);
+      } catch (error) {
+        rethrow(error, caller.isAdmin);
+      }
+    }
+    return fileAnswer(parts.runtime, caller, { name: `backup ${id}`, atMs: startedAtMs }, pieces());
   });
 
   http.serve(backupPickRoutes.startRestore, async (call) => {

@@ -5,13 +5,13 @@ import { route } from '../route.ts';
 const Text = Type.Union([Type.String(), Type.Null()]);
 const Name = Type.Optional(Type.String({ minLength: 1, maxLength: 256 }));
 
-const ItemKind = Type.Enum(['server', 'volume', 'bucket']);
+export const ItemKind = Type.Enum(['server', 'volume', 'bucket']);
 const PickKind = Type.Enum(['server', 'volume', 'bucket', 'project']);
 export type PickKind = Static<typeof PickKind>;
 
 /** Where to look. `target`, `cluster` and another project than the caller's are for admins. */
 const choice = { backup: Name, target: Name, cluster: Name, project: Name };
-const BackupChoice = Type.Object(choice);
+export const BackupChoice = Type.Object(choice);
 export type BackupChoice = Static<typeof BackupChoice>;
 
 const PickRequest = Type.Object(

@@ -1,5 +1,4 @@
 /** All disks of a server at one instant, for `shoal server export`. */
-import type { ErrorCode } from '../../error.ts';
 import { route } from '../route.ts';
 
 export interface ExportedMachine {
@@ -13,12 +12,8 @@ export interface ExportedMachine {
   readonly notes: readonly string[];
 }
 
-/** `machine` comes first. Each disk's data is followed by `diskEnd`. `waiting` only keeps the connection open. */
-export type ExportMessage =
-  | { readonly waiting: true }
-  | { readonly machine: ExportedMachine }
-  | { readonly diskEnd: true }
-  | { readonly error: { readonly code: ErrorCode; readonly message: string } };
+/** `machine` comes first. Each disk's data is followed by `diskEnd`. */
+export type ExportMessage = { readonly machine: ExportedMachine } | { readonly diskEnd: true };
 
 /** Each data frame is one aligned block of this size, which is also a VMDK's grain. */
 export const exportBlockBytes = 65_536;

@@ -1,0 +1,50 @@
+/** Names and bytes on their way from guestfish to the user's file. */
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { PassThrough } from 'node:stream';
+import test from 'ava';
+import { fileAnswer } from '../../agent/rewind/files/file-answer.ts';
+import { openGuestfish } from '../../agent/rewind/files/guestfish.ts';
+import { spellingsOf, textOf } from '../../agent/rewind/files/names.ts';
+import { receiveFile } from '../../cli/backup/receive-file.ts';
+import { temporaryFolder } from '../backup/archive/rig.ts';
+import { fakeRuntime } from '../fake/http.ts';
+import { prng } from '../sim/prng.ts';
+
+test('any name stays one word, and any answer arrives whole wherever it is cut', async (t) => {
+  const random = prng(1);
+  for (let round = 0; round < 200; round++) {
+    const name = String.fromCharCode(...Array.from({ length: random.int(60) }, () => 1 + random.int(255)));
+    const output = new PassThrough({ objectMode: true });
+    const fish = openGuestfish((text) => {
+      const [, word, end] = /^realpath "((?:[\w/.:-]|\\x[\da-f]{2})*)"\necho (.+\n)$/.exec(text);
+      const answer = Buffer.from(`${unescape(word.replaceAll('\\x', '%'))}\n${end}`, 'latin1');
+      const step = 1 + random.int(50);
+      for (let at = 0; at < answer.length; at += step) output.write(answer.subarray(at, at + step));
+    }, output);
+    t.is(await fish.ask('realpath', name), name);
+    t.true(spellingsOf(textOf(name)).has(name));
+  }
+});
+
+test('a download that is short or cut off leaves no file, and none overwrites one', async (t) => {
+  const folder = temporaryFolder(t);
+  const name = 'n'.repeat(255);
+  const download = async (text, frameCount?) => {
+    const pieces = [{ file: { sizeBytes: 5 } }, Buffer.from(text)];
+    const frames = await Array.fromAsync(
+      fileAnswer(fakeRuntime(), { isAdmin: false }, { name: 'point', atMs: 0 }, pieces).body,
+    );
+    return receiveFile(
+      async () => new Response(Buffer.concat(frames.slice(1, frameCount))),
+      `/etc/${name}`,
+      folder,
+    );
+  };
+  await t.throwsAsync(download('who'), { code: 'DAMAGED' });
+  await t.throwsAsync(download('whole', -1), { code: 'UNREACHABLE' });
+  t.deepEqual(readdirSync(folder), []);
+  await download('whole');
+  await t.throwsAsync(download('other'), { code: 'CONFLICT' });
+  t.is(readFileSync(join(folder, name), 'utf8'), 'whole');
+});
