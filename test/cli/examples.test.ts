@@ -6,6 +6,12 @@ import { runInProcess, wordsOf } from './in-process.ts';
 const below = (command) => command.commands.flatMap((each) => [each, ...below(each)]);
 const commands = below(program);
 
+// Other files in this process run the same commands.
+const actions = new Map(commands.map((command) => [command, command._actionHandler]));
+test.after.always(() => {
+  for (const [command, action] of actions) command._actionHandler = action;
+});
+
 let reached = null;
 for (const command of commands.filter((each) => examplesOf(each).length > 0))
   command.action(() => {
