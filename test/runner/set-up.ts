@@ -17,9 +17,10 @@ export const setUp = async (files: readonly string[]): Promise<void> => {
   if (!missing.some((name) => name in guest)) await guestImage((line) => console.log(`Guest image: ${line}`));
 
   const runs = (...some: string[]): boolean => some.some((file) => files.includes(file));
-  if (process.getuid?.() === 0 && runs('test/network/cloud-init.slow.test.ts'))
+  const usesBoth = 'test/backup/same-machine.slow.test.ts';
+  if (process.getuid?.() === 0 && runs(usesBoth, 'test/network/cloud-init.slow.test.ts'))
     await debianImage((line) => console.log(`Debian image: ${line}`));
-  if (runs('test/hypervisors/secure-boot.slow.test.ts', 'test/compute/move/tpm.slow.test.ts')) {
+  if (runs(usesBoth, 'test/hypervisors/secure-boot.slow.test.ts', 'test/compute/move/tpm.slow.test.ts')) {
     const { secureGuestImage, secureGuestMissing } = await import('../hypervisors/secure-guest.ts');
     if (!secureGuestMissing()) for (const loader of ['signed', 'unsigned']) await secureGuestImage(loader);
   }
