@@ -116,6 +116,12 @@ const restore = async (request: RestoreRequest, address: string): Promise<void> 
   );
   const files = `This report: ${join(directory(), restoreReportFile)}\nAdmin credentials: ${credentials}\n${caLine()}`;
   say({ ...host, report }, `${reportText(report)}\n${files}\n${nextStep()}`);
+  // `dev up` goes on to start the hosts, and would take an error for an empty directory.
+  if (values.profile !== 'rehearsal' && report.notes.some(({ kind }) => kind === 'damaged'))
+    throw new ShoalError(
+      'DAMAGED',
+      `Restored only the intact part of backup ${report.backupId}. Start the agent to use it, or restore another --backup into an empty directory`,
+    );
 };
 
 /** Each imports its own code, because loading the whole agent takes seconds. */

@@ -190,7 +190,8 @@ test.serial(
     rmSync(join(target, 'shoal-archive.json'));
     const { status, out, err } = await init(...from);
     renameSync(join(directory, 'aside'), largest);
-    t.is(status, 0, err);
+    t.is(status, 1, err);
+    t.regex(err, /only the intact part.*Start the agent/);
     t.regex(
       out,
       /ONLY THE INTACT PART.*DAMAGED at the target:\n {2}(image random|volume|object \w+\/photos\/parts)/s,
