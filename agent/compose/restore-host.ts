@@ -12,11 +12,11 @@ import {
   restoreReportFile,
   withheldSettingsFile,
 } from '../../proto/restore.ts';
-import { isDrill, restoredRole } from '../backup/archive/lineage.ts';
+import { restoredRole } from '../backup/archive/lineage.ts';
 import { repairMarker } from '../backup/archive/marker.ts';
 import { openArchive } from '../backup/archive/open-archive.ts';
 import type { Archive, Manifest } from '../backup/archive/port.ts';
-import { chooseBackup } from '../backup/restore/choose-backup.ts';
+import { chooseBackup, originText } from '../backup/restore/choose-backup.ts';
 import { holderOf } from '../backup/restore/fetch-rest.ts';
 import { importBackup } from '../backup/restore/import-backup.ts';
 import { throttledMsMax } from '../backup/target/limits.ts';
@@ -123,10 +123,8 @@ const fill = async (
   );
   const role = restoredRole(manifest, request, core.config.profile === 'rehearsal');
   await pending.changeSource((source) => source && { ...source, lineage: manifest.lineage, role });
-  if (isDrill(manifest)) {
-    const text = 'A drill made this backup, not the cloud that the drill was restored from.';
-    notes.push({ kind: 'changed', type: 'backup', id: manifest.id, name: null, text });
-  }
+  const text = originText(manifest, request);
+  if (text) notes.push({ kind: 'changed', type: 'backup', id: manifest.id, name: null, text });
   for (const [name, value] of Object.entries(settings.applied))
     await core.settings.change(findKey(name), value);
   if (Object.keys(settings.withheld).length > 0)

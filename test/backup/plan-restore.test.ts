@@ -2,7 +2,7 @@
 
 import test from 'ava';
 import { restoredRole } from '../../agent/backup/archive/lineage.ts';
-import { chooseBackup } from '../../agent/backup/restore/choose-backup.ts';
+import { chooseBackup, originText } from '../../agent/backup/restore/choose-backup.ts';
 import { planRestore } from '../../agent/backup/restore/plan-restore.ts';
 import { restoreSettings, restoreTargets } from '../../agent/backup/restore/restore-settings.ts';
 import { RestoreDraft } from '../../agent/flow/restore-draft.ts';
@@ -427,6 +427,9 @@ test('restore: the newest backup is chosen only where that is not a guess', (t) 
   asks([...real, backup('b', 99, of(1, 'production', from('a', 1, 8)))]);
   asks([...real, successor, backup('twin', 99, of(5, 'production', from('a', 2, 7)))]);
   asks([...real, backup('b', 99, of(1, 'drill', from('a', 2, 7)))], /a drill restored from a7/);
+  asks([...real, backup('b', 99, of(1, 'unknown', from('a', 2, 7)))]);
+  t.regex(originText(successor, {}), /from backup a7.*--from-cluster a\.$/);
+  t.is(originText(successor, { cluster: 'b' }) ?? originText(real[2], {}), undefined);
   asks([backup('restored', 3), backup('a', 2), backup('a', 1)]);
   const both = [backup('a', 3), backup('drill', 2), backup('a', 1)];
   t.throws(() => choose(both), { message: /Several clusters/ });
@@ -446,6 +449,7 @@ test('restore: a dev cluster is a drill, unless it takes over from another dev c
   for (const role of [undefined, 'production', 'drill']) t.is(roleOf(role, {}, true), 'drill');
   t.is(roleOf('dev', {}, true), 'dev');
   t.is(roleOf('dev', { keepsStopped: true }, true), 'drill');
-  t.is(roleOf('production', { keepsStopped: true }, false), 'production');
+  t.is(roleOf('production', { keepsStopped: true }, false), 'unknown');
+  t.is(roleOf('unknown', {}, false), 'production');
   t.is(roleOf('production', { isDrill: true }, false), 'drill');
 });

@@ -8,8 +8,11 @@
  * Clocks decide only between manifests that have no lineage.
  */
 
-/** dev: a dev cluster. drill: a restored copy that must never be taken for the cloud. */
-export type Role = 'production' | 'dev' | 'drill';
+/**
+ * dev: a dev cluster. drill: a restored copy that must never be taken for the cloud. unknown: restored with its servers
+ * stopped, as both a drill and a careful recovery are.
+ */
+export type Role = 'production' | 'dev' | 'drill' | 'unknown';
 
 /** A backup's place among those of its cluster. */
 export interface Position {
@@ -79,7 +82,7 @@ export const restoredRole = (
   isDev: boolean,
 ): Role => {
   if (asked.isDrill) return 'drill';
-  if (!isDev) return 'production';
+  if (!isDev) return asked.keepsStopped ? 'unknown' : 'production';
   return from.lineage?.role === 'dev' && !asked.keepsStopped ? 'dev' : 'drill';
 };
 
@@ -95,8 +98,8 @@ export const isInPast = (backup: Backup, ancestors: readonly Ancestor[]): boolea
   );
 
 /** Each is the newest backup of its cluster. */
-export const hasReplaced = (successor: Backup, other: Backup): boolean =>
-  !isDrill(successor) && isInPast(other, successor.lineage?.ancestors ?? []);
+export const hasReplaced = ({ lineage }: Backup, other: Backup): boolean =>
+  (lineage?.role === 'production' || lineage?.role === 'dev') && isInPast(other, lineage.ancestors);
 
 /** Cluster by cluster. A restored cluster comes before its ancestors, and drills come last. */
 export const newestFirst = <Each extends Backup>(backups: readonly Each[]): Each[] => {

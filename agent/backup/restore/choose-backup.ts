@@ -58,3 +58,11 @@ export const chooseBackup = (listing: BackupListing, choice: BackupChoice): Mani
     );
   return manifest;
 };
+
+/** What the report says about a backup that a restored cluster made. A drill that was not marked looks like a recovery. */
+export const originText = (manifest: Manifest, { backup, cluster }: BackupChoice): string | undefined => {
+  if (isDrill(manifest)) return 'A drill made this backup, not the cloud that the drill was restored from.';
+  const parent = manifest.lineage?.ancestors[0];
+  if (!parent || backup !== undefined || cluster !== undefined) return undefined;
+  return `Its cluster was itself restored, from backup ${parent.backupId}. If that was a drill, restore again with --from-cluster ${parent.clusterId}.`;
+};
