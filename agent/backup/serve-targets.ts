@@ -1,6 +1,6 @@
 /** The operator API for backup targets, the lists of their backups, and verification. */
 
-import { ShoalError } from '../../proto/error.ts';
+import { asShoalError, ShoalError } from '../../proto/error.ts';
 import { newHexId } from '../../proto/ids.ts';
 import {
   backupTargetRoutes as routes,
@@ -88,6 +88,12 @@ export const serveTargets = (parts: {
   };
   const othersThan = async ({ id }: Target): Promise<Target[]> =>
     (await targets.list()).filter((other) => other.id !== id);
+  /** A restored cluster has the credentials of its restore, which may be read-only. */
+  const resumeWarnings = (target: Target): Promise<string[]> =>
+    probe(target, [], { isNew: false }).then(
+      ({ warnings }) => warnings,
+      (thrown) => [`The target is resumed, but cannot take a backup now. ${asShoalError(thrown).message}`],
+    );
 
   http.serve(routes.addBackupTarget, async ({ body: { name, url, key, ...settings }, record }) => {
     requireLevel();
@@ -131,7 +137,9 @@ export const serveTargets = (parts: {
     const target = await targets.change(before, (current) => withAccess(changed(current, body), probed));
     call.record('backup_target.set', target.name, { fields: Object.keys(body).join(', ') });
     await parts.targetsChanged();
-    return { body: { target: targetView(target), warnings: probed?.warnings ?? [] } };
+    const warnings =
+      probed?.warnings ?? (before.isPaused && !target.isPaused ? await resumeWarnings(target) : []);
+    return { body: { target: targetView(target), warnings } };
   });
 
   http.serve(routes.removeBackupTarget, async (call) => {

@@ -181,6 +181,11 @@ test('an archive that is read-only or full can be added, and a read-only one sta
   await add('s3', address);
   refuseWrites('AccessDenied');
   t.is((await call('PATCH', '/s3', { credentials: address.credentials })).status, 403);
+  await call('PATCH', '/s3', { isPaused: true });
+  t.regex(
+    (await call('PATCH', '/s3', { isPaused: false })).warnings[0],
+    /cannot take a backup.*AccessDenied/,
+  );
   t.is((await add('empty', { ...address, url: 's3://vault/empty' })).status, 403);
   await call('DELETE', '/s3');
   t.like(await add('s3', address), { status: 201, target: { isReadOnly: true, isPaused: true } });
