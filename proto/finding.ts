@@ -196,6 +196,10 @@ export const findingTable = {
     'A verification of backups could not be finished',
     'Remove the cause. A scheduled one then goes on by itself. Otherwise repeat "shoal backup verify".',
   ),
+  BACKUP_PRUNE_HELD: warning(
+    'Two prunes in a row could not read a backup that is kept, so the target fills up',
+    'Put the backup back and run "shoal backup prune", or give it up with "shoal backup prune --forget ID".',
+  ),
   BACKUP_DAMAGED: warning(
     'An object of a backup is missing, altered or in an archive class',
     'Find out what changed the target. Then "shoal backup run" sends the data again, and "shoal backup verify" checks it.',

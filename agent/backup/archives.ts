@@ -5,6 +5,7 @@ import { boundedMap } from '../base/bounded-map.ts';
 import { mapLimit } from '../base/map-limit.ts';
 import { type Gate, gate } from '../chunk/pacing/gate.ts';
 import { type Formats, fixedFormats } from '../membership/formats.ts';
+import { agreedMs } from '../runtime/deletion.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import type { Tables } from '../table/port.ts';
 import { openBandwidth, type Pace } from './archive/bandwidth.ts';
@@ -21,7 +22,7 @@ import { prune } from './archive/prune.ts';
 import { type SealedStore, sealedStore } from './archive/sealed-store.ts';
 import { openSentIndexes, type SentIndex } from './archive/sent-index.ts';
 import { openWriter } from './archive/writer.ts';
-import { type Checks, withCommit, withDamage, withLostObject, withRepair } from './checks.ts';
+import { type Checks, withCommit, withDamage, withLostObject, withPrune, withRepair } from './checks.ts';
 import type { Archives, Target, Targets } from './port.ts';
 import { targetIdleMs, throttledMsMax } from './target/limits.ts';
 import { openStore } from './target/open-store.ts';
@@ -248,7 +249,7 @@ export const openArchives = (parts: {
     async prune(target, options) {
       const { damagedIds = [], newestId } = await checks.get(target.id);
       const folder = await folderOf(target, options.signal);
-      return prune(
+      const { heldBy, ...pruned } = await prune(
         {
           ...folder,
           store: reporting(target, folder.store),
@@ -259,6 +260,9 @@ export const openArchives = (parts: {
         },
         options,
       );
+      // Without an agreed time it has read nothing.
+      if (agreedMs(clock) !== undefined) await checks.change(target.id, (check) => withPrune(check, heldBy));
+      return pruned;
     },
     async forget(targetId, signal) {
       await indexOf(targetId).forgetAll(signal);

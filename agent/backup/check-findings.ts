@@ -12,7 +12,7 @@ const verifyError = (target: Target, check: Check, nowMs: number): string | unde
 
 export const checkFindings = (target: Target, check: Check, nowMs: number): CheckResult[] => {
   const { id, name } = target;
-  const { damage, unreadable } = check;
+  const { damage, unreadable, heldPrune } = check;
   const found = (code: FindingCode, text: string, why: string | undefined): CheckResult[] =>
     why === undefined ? [] : [clusterFinding(code, `${text}. ${why}`, { type: 'backup-target', id, name })];
   const backup = damage?.backupId ? `Backup ${damage.backupId}` : 'A backup';
@@ -25,5 +25,10 @@ export const checkFindings = (target: Target, check: Check, nowMs: number): Chec
           `The verification of the target "${name}" failed`,
           verifyError(target, check, nowMs),
         )),
+    ...found(
+      'BACKUP_PRUNE_HELD',
+      `Prune frees no space at the target "${name}"`,
+      heldPrune?.isRepeated ? heldPrune.error : undefined,
+    ),
   ];
 };

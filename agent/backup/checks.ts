@@ -39,6 +39,8 @@ export interface Check {
   /** Why the last step of the pass failed. */
   readonly passError?: string | undefined;
   readonly passEndedAtMs?: number;
+  /** The last prune could not read a backup. One wrong answer of a target needs nobody, so only a repeat is a finding. */
+  readonly heldPrune?: { readonly error: string; readonly isRepeated: boolean } | undefined;
 }
 
 const including = (ids: readonly string[] | undefined, id: string): string[] =>
@@ -98,8 +100,13 @@ export const withCommit = (check: Check, { id, startedAtMs }: Manifest): Check =
   return { ...committed, damage: undefined, damageFoundAtMs: Math.min(damageFoundAtMs, startedAtMs - 1) };
 };
 
-const healthKey = ({ damage, unreadable, verification, passError }: Check = {}): string =>
-  JSON.stringify([damage?.backupId, unreadable, verification?.state, passError]);
+export const withPrune = (check: Check, error: string | undefined): Check => ({
+  ...check,
+  heldPrune: error === undefined ? undefined : { error, isRepeated: check.heldPrune !== undefined },
+});
+
+const healthKey = ({ damage, unreadable, verification, passError, heldPrune }: Check = {}): string =>
+  JSON.stringify([damage?.backupId, unreadable, verification?.state, passError, heldPrune]);
 
 export interface Checks {
   get(targetId: string): Promise<Check>;

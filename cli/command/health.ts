@@ -59,7 +59,9 @@ export const healthCommands = (program: Command): void => {
         const pending = findingsIn(health).find(
           ({ code }) => !(upgrading && /^(HOST_NOT_UPGRADED$|BACKUP_)/.test(code)),
         );
-        return pending?.text ?? report(health);
+        if (!pending) return report(health);
+        // These last for hours, or until somebody acts.
+        return pending.code.startsWith('BACKUP_') ? `${pending.text}. ${pending.nextStep}` : pending.text;
       }).catch(async (error: unknown) => {
         if (!check || !hasCode(error, 'TIMEOUT')) throw error;
         report(await ask());

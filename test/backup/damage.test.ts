@@ -2,7 +2,7 @@
 import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { dataName } from '../../agent/backup/archive/names.ts';
+import { dataName, manifestName } from '../../agent/backup/archive/names.ts';
 import { checkFindings } from '../../agent/backup/check-findings.ts';
 import { coverageFindings } from '../../agent/backup/run/coverage.ts';
 import { probeNewest, verifyNextPart } from '../../agent/backup/scheduled-checks.ts';
@@ -91,6 +91,19 @@ test('health shows a target that is away or emptied, without a run', async (t) =
   }
   rmSync(join(rig.url, 'clusters/c1/data'), { recursive: true });
   t.deepEqual(await probe(), ['BACKUP_DAMAGED', 'BACKUP_UNREADABLE']);
+});
+
+test('health shows a prune that is held twice, until one gets through', async (t) => {
+  const { backUp, archives, target, url, prune, codes } = await openTarget(t);
+  await backUp([]);
+  await archives.setPinned(target, 'c1-b1', true, signal);
+  await backUp([]);
+  const [path, away] = [join(url, manifestName('c1', 'c1-b1')), join(url, 'away')];
+  const isHeld = async () => (await prune().then(codes)).includes('BACKUP_PRUNE_HELD');
+  renameSync(path, away);
+  t.deepEqual([await isHeld(), await isHeld()], [false, true]);
+  renameSync(away, path);
+  t.false(await isHeld());
 });
 
 test('health says when the cloud has no backup or makes none', (t) => {

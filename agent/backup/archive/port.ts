@@ -176,4 +176,6 @@ export interface Pruned {
   readonly freedBytes: number;
   /** Why space was not given back: a refusal, delete markers, an incomplete answer, or no agreed time. */
   readonly warnings: readonly string[];
+  /** What could not be read, if that stopped it. */
+  readonly heldBy?: string;
 }

@@ -150,9 +150,14 @@ export const prune = async (
   };
   const nowMs = agreedMs(runtime.clock);
   if (nowMs === undefined)
-    return endWith('No data is removed while the hosts do not agree on the time. See "shoal health"');
+    return endWith(
+      'No data is removed while the hosts do not agree on the time. See "shoal health". After all hosts were off this takes five minutes, or "shoal clock accept" if their clocks are right',
+    );
   return run(nowMs).then(deleter.result, (thrown) => {
     if (!hasCode(thrown, 'DAMAGED', 'NOT_ACCEPTABLE')) throw thrown;
-    return endWith(`No data is removed while a backup cannot be read. ${thrown.message}`);
+    return {
+      ...endWith(`No data is removed while a backup cannot be read. ${thrown.message}`),
+      heldBy: thrown.message,
+    };
   });
 };
