@@ -101,6 +101,20 @@ test('clock: what was deleted and collected while all ran ahead can be written a
   t.is((await a.get('p', 'row'))?.size, 2);
 });
 
+test('clock: a row that was written while all ran ahead takes new companions when they are right', async (t) => {
+  const { a, hostA, hosts } = await open(t);
+  const versions = hostA.tables.rows<Thing>({ name: 'thing/version' });
+  for (const host of hosts) host.skewMs = monthMs;
+  await a.put('p', 'row', { size: 1 });
+  for (const host of hosts) host.skewMs = 0;
+  const stamp = (await a.getForPut('p', 'row')).stamp();
+  const write = (key) =>
+    a.putAt('p', key, { size: 2 }, stamp, [versions.companion(`${key}\0v`, { size: 2 })]);
+  await write('row');
+  t.deepEqual(await versions.get('p', 'row\0v'), { size: 2 });
+  await t.throwsAsync(write('other'), { message: /ahead of this host's clock/ });
+});
+
 test('clock: no tombstone is collected after a jump of all clocks', async (t) => {
   const { hosts } = await cluster(t, { collectAgeMs: 100, collectEveryMs: 50 });
   const [a] = hosts.map(({ tables }) => tables.rows<Thing>({ name: 'thing' }));
@@ -111,6 +125,7 @@ test('clock: no tombstone is collected after a jump of all clocks', async (t) =>
   const corrections = hosts.map(({ clock }) => jumpClock(clock, monthMs));
   await steadyTimers.sleep(500);
   t.is(cutoff(), 0);
+  t.true(hosts[0].tables.status().overdue.forMs < hourMs);
   for (const correct of corrections) correct();
   await until(() => cutoff() > 0);
 });

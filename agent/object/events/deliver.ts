@@ -16,6 +16,7 @@
 import { hasCode } from '../../../proto/error.ts';
 import { newUuid } from '../../../proto/ids.ts';
 import { nextStamp } from '../../../proto/stamp.ts';
+import { hourMs } from '../../../proto/units.ts';
 import { mapLimit } from '../../base/map-limit.ts';
 import type { StandingOf } from '../../identity/project-standing.ts';
 import type { Journal } from '../../journal/port.ts';
@@ -60,6 +61,9 @@ interface Job {
 /** The receiver's trouble: the queue rests. */
 class NotTaken extends Error {}
 
+/** A hold that ends over an hour ahead was taken under a wrong clock. */
+const isInForce = (untilMs: number, nowMs: number): boolean => nowMs < untilMs && untilMs < nowMs + hourMs;
+
 export const openDelivery = (
   { runtime, records: { events, eventQueues }, journal, standingOf }: DeliveryParts,
   { webhooks, region }: { readonly webhooks: () => readonly Webhook[]; readonly region: string },
@@ -77,7 +81,7 @@ export const openDelivery = (
     const nowMs = clock.wallMs();
     const row = await eventQueues.change(eventQueueGroup, queue, (old) => {
       if (!old) return undefined;
-      const isFree = old.holder === undefined || old.holder === holder || (old.untilMs ?? 0) <= nowMs;
+      const isFree = old.holder === undefined || old.holder === holder || !isInForce(old.untilMs ?? 0, nowMs);
       return isFree ? { ...old, holder, untilMs: nowMs + eventHoldMs } : old;
     });
     if (!row) return 'gone';
@@ -112,7 +116,7 @@ export const openDelivery = (
       if (answer.kind === 'refused') giveUp(queue, row, answer.why);
     }
     const ageMs = clock.wallMs() - row.stamp.wallMs;
-    if (ageMs < stampLastsMs)
+    if (Math.abs(ageMs) < stampLastsMs)
       await events.putAt(queue, sortKey, undefined, nextStamp(row.stamp.host, 0, row.stamp));
     else await events.delete(queue, sortKey);
   };
@@ -217,7 +221,7 @@ export const openDelivery = (
       })) {
         signal.throwIfAborted();
         const nowMs = clock.wallMs();
-        if (row.holder !== undefined && (row.untilMs ?? 0) > nowMs) continue;
+        if (row.holder !== undefined && isInForce(row.untilMs ?? 0, nowMs)) continue;
         const { rows } = await events.tally(sortKey);
         if (rows > 0) wake(sortKey);
         else if (row.unusedSinceMs !== undefined && hasPassed(clock, row.unusedSinceMs + eventQueueUnusedMs))

@@ -12,6 +12,7 @@ import { boundedMap } from '../../base/bounded-map.ts';
 import type { Journal } from '../../journal/port.ts';
 import { latestMs } from '../../runtime/deletion.ts';
 import type { Runtime } from '../../runtime/ports.ts';
+import { stampLastsMs } from '../../table/limits.ts';
 import { eventDropsToldMs, eventQueuesKnownMax, eventsQueuedMax, eventsWeighedMs } from '../limits.ts';
 import { etagShown, type ObjectRow } from '../object-row.ts';
 import type { Place } from '../place.ts';
@@ -111,8 +112,10 @@ export const openTell = (
         const queue = eventQueueKey(place.id, rule.hook);
         if (isFull(queue)) return drop(queue, place);
         const event = eventOf(place, said, stamp, rule, latestMs(clock));
-        // The key is new, so there is no stamp to ask for.
-        await events.putAt(queue, eventKey(stamp, index), event, stamp);
+        const key = eventKey(stamp, index);
+        // The key is new, so the object's stamp will do, unless a wrong clock has put that where owners refuse it.
+        if (stamp.wallMs - clock.wallMs() < stampLastsMs) await events.putAt(queue, key, event, stamp);
+        else await events.put(queue, key, event);
         wake(queue);
       }),
     );

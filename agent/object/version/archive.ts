@@ -7,7 +7,9 @@
  * stack: a deletion brings the newest copy back; where the newest is the mark of a deletion, from a time of history, and
  * nothing stands in its place, the one before it. history: a deletion adds a mark to the copies.
  */
+
 import { hasCode, ShoalError } from '../../../proto/error.ts';
+import { latestMs } from '../../runtime/deletion.ts';
 import type { Context } from '../context.ts';
 import { placeOf } from '../context.ts';
 import { walkObjects } from '../listing/object-listing.ts';
@@ -67,7 +69,7 @@ const deleteToHistory = async (
   await archiveObject(context, place, archive);
   const placeIn = await openArchive(context, place, archive);
   await context.objects.put(
-    placeIn(`${folderOf(place.name)}${timestampText(context.runtime.clock.wallMs())}`),
+    placeIn(`${folderOf(place.name)}${timestampText(latestMs(context.runtime.clock))}`),
     {
       source: nothing(),
       facts: { contentType: markerType, kept: {}, metadata: {}, deleteAtSeconds: null },

@@ -3,8 +3,10 @@
  * owner holds up its partitions, and so does a layout that does not settle. Looked for at most once in a while: a read of an index for
  * each partition of this host.
  */
+
 import type { HostId } from '../../../proto/ids.ts';
 import type { Members } from '../../membership/port.ts';
+import { earliestMs } from '../../runtime/deletion.ts';
 import type { Clock } from '../../runtime/ports.ts';
 import type { KeyValue } from '../../store/key-value.ts';
 import type { RowRing } from '../growth/row-ring.ts';
@@ -38,7 +40,7 @@ export const overdueTombstones = (
   const ageMs = settings.collectAgeMs ?? collectAgeMs;
   const everyMs = settings.collectEveryMs ?? collectEveryMs;
   const look = (): Overdue | null => {
-    const nowMs = clock.wallMs();
+    const nowMs = earliestMs(clock);
     // Two looks of the collector are its good right.
     const dueMs = nowMs - ageMs - 2 * everyMs;
     let oldestMs = Number.POSITIVE_INFINITY;

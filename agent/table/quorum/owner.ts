@@ -125,6 +125,9 @@ export const owner = (world: OwnerWorld): Owner => {
       return keyValue.transact((writer) => {
         checkFence(writer, findPlace, ask);
         let answer: AnswerOf<'put'> = { kind: 'held' };
+        // Companions share the main row's stamp, which has to pass its present one even if that lies in the future.
+        const present = along.length > 0 ? readRow(writer, main.place, main.key)?.state : undefined;
+        const presentMs = present?.kind === 'lww' ? present.stamp.wallMs : -Infinity;
         // Companions are written whatever becomes of the row itself: what came later in its place does not bring them.
         for (const row of placed) {
           const old = readRow(writer, row.place, row.key);
@@ -132,7 +135,7 @@ export const owner = (world: OwnerWorld): Owner => {
           const held = old?.state as LwwState | undefined;
           const order = held ? compareLww(row.state, held) : 1;
           // Going above a stamp from the future is the cure for it, so only a stamp that leads is judged.
-          if (order >= 0 && (!held || held.stamp.wallMs < row.state.stamp.wallMs))
+          if (order >= 0 && Math.max(held?.stamp.wallMs ?? -Infinity, presentMs) < row.state.stamp.wallMs)
             checkStamp(writer, row.place, row.state.stamp, repair, from);
           if (order > 0 && isNews(writer, row, held, how))
             world.noteRange(writer, row.place, writeRow(writer, row.place, row.key, old, row.state));

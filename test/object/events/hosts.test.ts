@@ -1,7 +1,10 @@
 /** Events through three hosts with real tables: whichever dies, what was acknowledged is told. */
+
 import test, { type ExecutionContext } from 'ava';
+import { eventQueueGroup } from '../../../agent/object/events/event-row.ts';
 import { eventsQueuedMax } from '../../../agent/object/limits.ts';
 import type { Rows, Tables } from '../../../agent/table/port.ts';
+import { dayMs } from '../../../proto/units.ts';
 import { fakeContent } from '../../fake/content.ts';
 import { cluster } from '../cluster.ts';
 import { serveS3 } from '../s3/serve.ts';
@@ -67,6 +70,25 @@ test('a host that dies while it delivers is followed by the next once its time i
   hook.answers(() => 200);
   await second.objects.delivery.look();
   await until('the event', () => hook.told().length === 1);
+});
+
+test('an object and a queue that were last used while all clocks ran ahead work when they are right', async (t) => {
+  const { made, hook, mute, first, second } = await threeHosts(t);
+  await first.objects.delivery.stop();
+  const { eventQueues, events } = mute.objects.records;
+  const [{ sortKey: queue }] = (await eventQueues.range(eventQueueGroup, { limit: 1 })).entries;
+  for (const host of made.hosts) host.skewMs = dayMs;
+  await mute.call('PUT', '/reef/a', { body: 'x' });
+  await eventQueues.change(eventQueueGroup, queue, (row) => ({
+    ...row,
+    holder: 'dead',
+    untilMs: Date.now() + dayMs,
+  }));
+  for (const host of made.hosts) host.skewMs = 0;
+  t.is((await mute.call('PUT', '/reef/a', { body: 'y' })).status, 200);
+  await second.objects.delivery.look();
+  await until('the queue is empty', async () => (await events.tally(queue)).rows === 0);
+  t.is(hook.told().length, 2);
 });
 
 test('two hosts that write into one bucket deliver each event', async (t) => {
