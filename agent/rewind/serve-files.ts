@@ -1,11 +1,14 @@
 /** Files of restore points. The point is not held: if its data is deleted meanwhile, the read fails. */
+
 import { savedFileRoutes } from '../../proto/rest/cluster/saved-file.ts';
 import { type Moment, parseMoment } from '../../proto/rewind.ts';
 import type { DiskCatalog, DiskReader, SnapshotRef } from '../disk/port.ts';
 import type { Api } from '../http/frame.ts';
+import { latestMs } from '../runtime/deletion.ts';
 import type { Context } from './context.ts';
 import { fileAnswer } from './files/file-answer.ts';
 import { guestDisksOf } from './files/guest-files.ts';
+import { aheadMsMax } from './limits.ts';
 import type { GuestDisk, GuestFiles } from './port.ts';
 import { readVolumePoint } from './read-point.ts';
 import { type Point, readTimeline } from './records.ts';
@@ -42,8 +45,9 @@ export const servePointFiles = (parts: Parts, http: Api): void => {
     http.serve(savedFileRoutes[kind], async (call) => {
       const { caller, body, signal } = call;
       const found = await requireSubject(parts, kind, call);
-      const moment =
-        body.at === undefined ? { atMs: Infinity } : parseMoment(body.at, parts.runtime.clock.wallMs());
+      const nowMs = latestMs(parts.runtime.clock);
+      // A point that a wrong clock has put into the future is not the newest.
+      const moment = body.at === undefined ? { atMs: nowMs + aheadMsMax } : parseMoment(body.at, nowMs);
       const { point, disks } = await openPoint(parts, found, moment, signal);
       call.record(
         `${kind}.getPointFile`,

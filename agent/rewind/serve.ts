@@ -1,4 +1,5 @@
 /** The routes of restore points. */
+
 import { ShoalError } from '../../proto/error.ts';
 import {
   type RestorePoint,
@@ -8,6 +9,7 @@ import {
 import { parseKeep, parseMoment, parsePolicy } from '../../proto/rewind.ts';
 import type { Api, Call } from '../http/frame.ts';
 import { hideHostPaths } from '../http/host-paths.ts';
+import { latestMs } from '../runtime/deletion.ts';
 import type { Context } from './context.ts';
 import { formatLevel, overdueMs, trimNoticeMs } from './limits.ts';
 import type { Subject } from './port.ts';
@@ -140,7 +142,7 @@ const serveSubject = (context: Context, { http, poke }: ServeParts, kind: Subjec
       throw new ShoalError('BAD_REQUEST', 'Only a server can be left stopped, not a volume');
     if (newInstance && (kind !== 'server' || name === undefined))
       throw new ShoalError('BAD_REQUEST', 'Only the copy of a server, made with --as, can be a new instance');
-    const moment = parseMoment(to, context.runtime.clock.wallMs());
+    const moment = parseMoment(to, latestMs(context.runtime.clock));
     const { id, point, undoPointId, notes } = await (name === undefined
       ? rewind(context, call, found, moment, stopped)
       : copyPoint(context, call, found, moment, name, { keepsStopped: stopped, isNewInstance: newInstance }));

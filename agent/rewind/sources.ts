@@ -1,4 +1,5 @@
 /** What a point of a server or a volume covers, and how its disks are cut at one instant. */
+
 import { isDeepStrictEqual } from 'node:util';
 import { hasCode, ShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
@@ -8,6 +9,7 @@ import type { Server } from '../compute/records.ts';
 import { isReplacingDisks, localDisksProblem } from '../compute/rewind/rewind-plan.ts';
 import type { SavedServer } from '../compute/rewind/saved-server.ts';
 import type { PointOptions, SnapshotRef } from '../disk/port.ts';
+import { latestMs } from '../runtime/deletion.ts';
 import type { SavedVolume } from '../volume/port.ts';
 import type { Context } from './context.ts';
 import type { Subject } from './port.ts';
@@ -91,11 +93,11 @@ const volumeSource = (context: Context, volume: SavedVolume, { kind, quiesce }: 
   async cut(snapshotId) {
     const { clock } = context.runtime;
     const { id, projectId, diskId } = volume;
-    let atMs = clock.wallMs();
+    let atMs = latestMs(clock);
     const cutDisk = (thaw?: () => void): Promise<void> =>
       cutDisks(context, subjectIn({ volume }), [{ diskId, snapshotId }], {
         onCut() {
-          atMs = clock.wallMs();
+          atMs = latestMs(clock);
           thaw?.();
         },
         isUncounted: kind === 'backup',
@@ -162,7 +164,7 @@ const serverSource = async (
           : onCut();
       const cutAll = async (thaw?: () => void) => {
         const onCut = (): void => {
-          atMs ??= runtime.clock.wallMs();
+          atMs ??= latestMs(runtime.clock);
           thaw?.();
         };
         if (hasLocalCopies) return guests.copyLocalDisks(id, snapshotId, { onCut, alongside, signal });
@@ -177,7 +179,7 @@ const serverSource = async (
       if (!isDeepStrictEqual(stateOf(after, kind), stateOf(before, kind))) throw changing('server', id);
       const localCopies = Object.fromEntries(copies.map(({ ownDiskId, ref }) => [ownDiskId, ref]));
       const saved = { server: kind === 'backup' ? after : forUsers(after), localCopies };
-      return { atMs: atMs ?? runtime.clock.wallMs(), isQuiesced, saved };
+      return { atMs: atMs ?? latestMs(runtime.clock), isQuiesced, saved };
     },
   };
 };

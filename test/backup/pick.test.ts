@@ -1,10 +1,13 @@
 /** Restoring servers, volumes and projects into a running cluster: authority, conflicts, failures and races. */
+
 import { rmSync } from 'node:fs';
 import test from 'ava';
 import { openRestoresMax } from '../../agent/backup/pick/limits.ts';
 import { jobs } from '../../agent/backup/pick/records.ts';
 import { ShoalError } from '../../proto/error.ts';
+import { dayMs } from '../../proto/units.ts';
 import { callApi, untilGone } from '../compute/cloud.ts';
+import { jumpClock } from '../fake/clock-jump.ts';
 import { until } from '../until.ts';
 import { filesIn, openCluster } from './archive/rig.ts';
 import { openPickRig } from './pick-rig.ts';
@@ -416,6 +419,9 @@ test("files are read from a server's disks as they were, without another project
   await rig.take(path);
   await rig.backUp();
   await rig.writeAll(id, 'new');
+  const correct = jumpClock(rig.cloud.rewindClock, dayMs);
+  await rig.take(path);
+  correct();
   // test/rewind/files.slow.test.ts has real file systems.
   rig.api.rewind.files.read = async function* (_project, disks) {
     for (const { reader, serial } of disks)

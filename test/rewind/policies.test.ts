@@ -276,6 +276,7 @@ test('a jump of all clocks, either way, costs no point and does not stop the sch
   await take(path);
   const [kept] = await ids();
   correctBehind();
+  await t.throwsAsync(ok('POST', `${path}/rewind`, { to: '1h ago' }), { message: /its oldest point is of/ });
   const correctAhead = jumpClock(cloud.rewindClock, 40 * dayMs);
   await ok('PUT', `${path}/rewind-policy`, { policy: '1h:3h' });
   await untilNext();
