@@ -127,6 +127,9 @@ test('a restored volume has its serial unless the server has that already, and a
 
   await rig.neutron('DELETE', `/ports/${nic.id}`);
   await rig.nova.ok('POST', `${path}/os-interface`, { interfaceAttachment: { net_id: network.id } });
+  const { notes } = await rig.ok('POST', `${path}/rewind`, { to: point.id });
+  t.regex(notes.join(), new RegExp(`no longer has the MAC address ${nic.macAddress}`));
+  await rig.reaches(id, 'ACTIVE');
   const heir = await rig.ok('POST', `${path}/rewind`, { to: point.id, as: 'heir' });
   await rig.reaches(heir.id, 'ACTIVE');
   t.deepEqual([machine(heir.id).definition.nics[0].macAddress, heir.notes], [nic.macAddress, []]);

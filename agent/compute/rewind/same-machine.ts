@@ -72,3 +72,15 @@ export const newMacNotes = (
         'It has a new MAC address. A guest that has tied its network settings to the old one, as cloud-init does, starts without a network. If so, delete it and repeat the command with --new-instance.',
       ]
     : [];
+
+/** A rewind leaves the ports as they are, while the guest's network settings return. */
+export const lostMacNotes = (
+  saved: readonly SavedNic[],
+  present: readonly Pick<SavedNic, 'macAddress'>[],
+): string[] =>
+  saved
+    .filter(({ macAddress }) => macAddress && !present.some((port) => port.macAddress === macAddress))
+    .map(
+      ({ macAddress, networkId }) =>
+        `It no longer has the MAC address ${macAddress} on network ${networkId}. If the guest has tied its network settings to that, as cloud-init does, attach a port that has it.`,
+    );

@@ -1,4 +1,5 @@
 /** What restore points and backups do with servers. Every call works from any host. */
+
 import { isDeepStrictEqual } from 'node:util';
 import { ShoalError } from '../../../proto/error.ts';
 import { hardwareFeaturesOf } from '../../hypervisor/features.ts';
@@ -21,6 +22,7 @@ import {
   powerAfterRewind,
   withoutReplacements,
 } from './rewind-plan.ts';
+import { lostMacNotes } from './same-machine.ts';
 import type { DiskContents, SavedServer, ServerCopy } from './saved-server.ts';
 
 interface ServerRewind {
@@ -95,6 +97,7 @@ export const openServerRewinds = (
       requireFeatures(parts.members, seen, ...hardwareFeaturesOf(saved.record.hardware));
       requireQemuFeatures(parts.members, { ...seen, hardware: saved.record.hardware });
       const { disks, notes } = planRewind(withoutReplacements(seen), saved, contents);
+      const macNotes = lostMacNotes(saved.nics, await portsOf(parts.ports, seen));
       const nowMs = parts.runtime.clock.wallMs();
       await submit(parts, seen, { asker, action: 'rewind' }, (server) => {
         if (!isDeepStrictEqual(server.disks, seen.disks))
@@ -102,7 +105,7 @@ export const openServerRewinds = (
         const wanted = keepsStopped ? 'stopped' : powerAfterRewind(server, saved);
         return beginRewind(withoutReplacements(server), { pointId, undoPointId, disks, wanted }, nowMs);
       });
-      return notes;
+      return [...notes, ...macNotes];
     },
 
     checkCopy: (caller, saved) => checkCopy(parts, caller, saved),
