@@ -12,6 +12,7 @@ import { bootSector } from '../compute/samples.ts';
 import { lacking, skipIf } from '../skip.ts';
 import { canMount, diskOf } from '../small-disk.ts';
 import { until } from '../until.ts';
+import { s3 } from '../upgrade/api.ts';
 import { qemuMissing, run, shoalBin, startCloud } from './cloud.ts';
 
 const diskTest = skipIf(test, (!canMount && 'only root may mount') || qemuMissing() || lacking('qemu-utils'));
@@ -146,6 +147,11 @@ diskTest(
     };
     await until('records are refused', async () => (await asTenant('PUT', `${account}/c`)) === 507);
     t.is(await asTenant('POST', '/network/v2.0/networks', { network: {} }), 507);
+    const { credential: key } = await made(`/identity/v3/users/${user.id}/credentials/OS-EC2`, {
+      tenant_id: projectId,
+    });
+    const [host] = await shown('/cluster/v1/hosts', 'hosts');
+    await t.notThrowsAsync(s3(host, { key }).putBucketAcl({ Bucket: 'versioned', ACL: 'private' }));
     t.is((await call('GET', '/cluster/v1/ready')).status, 200);
     t.regex((await io('write -q 0 4k')).out, /No space/);
     t.like(await io('discard -q 0 12M', 'flush', 'read -q -P 0 0 12M', 'read -q -P 7 12M 4M'), {

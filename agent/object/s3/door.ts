@@ -45,10 +45,19 @@ export interface S3Settings {
   readonly domains: readonly string[];
 }
 
-/** The calls by PUT or POST that delete, or clear the way for it. */
-const deletingQueries = ['delete', 'lifecycle', 'versioning', 'legal-hold', 'retention'];
+/** The calls by PUT or POST that delete, clear the way for it, or can take access away. */
+const wayOut = [
+  'delete',
+  'lifecycle',
+  'versioning',
+  'legal-hold',
+  'retention',
+  'acl',
+  'policy',
+  'publicAccessBlock',
+];
 const addsRecords = ({ method, query }: S3Ask): boolean =>
-  (method === 'PUT' || method === 'POST') && !deletingQueries.includes(subresourceOf(query));
+  (method === 'PUT' || method === 'POST') && !wayOut.includes(subresourceOf(query));
 
 const serve = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
   if (addsRecords(ask)) requireRecordRoom(context.members);
