@@ -40,6 +40,8 @@ export interface Exchange {
   readonly share: RequestShare;
   /** Set once the caller is known to be an admin on an operator's route. */
   showsHostPaths?: boolean;
+  /** The JSON body, once it is read. */
+  json?: unknown;
 }
 
 export type Work = (exchange: Exchange) => Promise<{ readonly answer: ApiAnswer; readonly status: number }>;
@@ -187,7 +189,10 @@ const fail = (desk: Desk, api: ApiName | null, exchange: Exchange, thrown: unkno
       code: error.code,
       error: error.cause instanceof Error ? `${error.message}\n${error.cause.stack}` : error.message,
     });
-  return answerOf(exchange.showsHostPaths ? error : asTenantError(error, path), desk.shapeOf(api), exchange);
+  const shown = exchange.showsHostPaths
+    ? error
+    : asTenantError(error, path, raw.url?.replaceAll('+', ' '), raw.headers, exchange.json);
+  return answerOf(shown, desk.shapeOf(api), exchange);
 };
 
 /** Makes the function that a listener calls for one route (or for all that none has). */

@@ -2,7 +2,9 @@
  * Takes hosts' paths out of messages on their way to tenants. The agent's log keeps them. A message may come from another
  * host or from a program such as QEMU, so paths are known by their form and not by this host's settings.
  */
+import querystring from 'node:querystring';
 import { asShoalError, ShoalError } from '../../proto/error.ts';
+import { KiB } from '../../proto/units.ts';
 
 const mark = '[host path]';
 
@@ -19,19 +21,22 @@ const typicalOfHosts =
 export const hideHostPaths = (text: string): string =>
   text.replace(absolutePath, (path) => (guestDevice.test(path) ? path : mark));
 
+/** Every path of a message is looked up in this much of the request. */
+const sentLengthMax = 16 * KiB;
+
 /**
- * As `asShoalError`, for a tenant's eyes. A refusal mostly quotes the caller's own paths, such as object names and JSON
- * pointers, so it loses only those that are typical of hosts and are not in the path of the request.
+ * As `asShoalError`, for a tenant's eyes. Paths that the caller has `sent` stay. A refusal also quotes other paths of the
+ * caller's, such as JSON pointers, so it loses only those that are typical of hosts.
  */
-export const asTenantError = (thrown: unknown, requestPath = ''): ShoalError => {
+export const asTenantError = (thrown: unknown, ...sent: unknown[]): ShoalError => {
   const error = asShoalError(thrown);
+  if (!error.message.includes('/')) return error;
   const isFault = error.status >= 500 && error.code !== 'NOT_IMPLEMENTED';
-  const hide = (text: string): string =>
-    isFault
-      ? hideHostPaths(text)
-      : text.replace(absolutePath, (path) =>
-          typicalOfHosts.test(path) && !requestPath.includes(path) ? mark : path,
-        );
+  const asSent = JSON.stringify(sent).slice(0, sentLengthMax);
+  const own = asSent + querystring.unescape(asSent);
+  const isOfHost = (path: string): boolean =>
+    (isFault ? !guestDevice.test(path) : typicalOfHosts.test(path)) && !own.includes(path);
+  const hide = (text: string): string => text.replace(absolutePath, (path) => (isOfHost(path) ? mark : path));
   const message = hide(error.message);
   if (message === error.message) return error;
   const details = Object.entries(error.details).map(([name, value]) => [

@@ -108,6 +108,7 @@ export const routeWork = <R extends Route>(desk: Desk, route: R, handler: Handle
     if (needsRoom && !(principal && isAdmin(principal))) desk.frontend.requireRecordRoom?.();
     checkQuery?.(Object.fromEntries(query));
     const json = checkBody && (await readJson(raw, body, bytesMax));
+    exchange.json = json;
     checkBody?.(json ?? null);
     const stream = checkBody ? nothing() : body.read();
     const request = new RouteRequest(exchange, origin, route, json as BodyOf<R>, stream, principal);

@@ -174,7 +174,7 @@ export const deleteObjects = async (context: S3Context, ask: S3Ask): Promise<Api
         optional('DeleteMarkerVersionId', deleted.isMarker ? deleted.versionId : undefined),
       ]);
     } catch (thrown) {
-      const error = asTenantError(thrown);
+      const error = asTenantError(thrown, one.key);
       const errorCode = s3CodeOf(error);
       const { http: status } = s3Codes[errorCode];
       ask.trail.deleted.push({ key: one.key, versionId: one.versionId, status, errorCode });

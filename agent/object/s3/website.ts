@@ -115,7 +115,7 @@ const pageOf = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
   try {
     return orRedirect(await getObject(context, { ...ask, key: indexKey(ask.key, website.index) }));
   } catch (thrown) {
-    const error = asTenantError(thrown);
+    const error = asTenantError(thrown, ask.path);
     if (error.status >= 500 || error.code === 'RANGE_NOT_SATISFIABLE') throw thrown;
     return instead(context, ask, website, error);
   }
@@ -126,7 +126,7 @@ export const servePage = async (context: S3Context, ask: S3Ask): Promise<ApiAnsw
   try {
     return await pageOf(context, ask);
   } catch (thrown) {
-    const error = asTenantError(thrown);
+    const error = asTenantError(thrown, ask.path);
     if (error.code === 'INTERNAL') throw thrown;
     return errorPage(error, s3Codes[s3CodeOf(error)].http);
   }

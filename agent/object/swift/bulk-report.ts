@@ -44,7 +44,7 @@ export const newReport = (...counts: string[]): Report => ({
 export const isTooMany = (report: Report): boolean => report.errors.length >= bulkFailuresMax;
 
 export const addFailure = (report: Report, name: string, thrown: unknown): ShoalError => {
-  const error = asTenantError(thrown);
+  const error = asTenantError(thrown, name);
   report.errors.push([name, statusText(errorTable[error.code].status)]);
   return error;
 };

@@ -157,7 +157,7 @@ const serveOrigin = async (context: Context, name: RouteName, request: Ask): Pro
     const answer = await serve(context, name, request);
     return { ...answer, headers: { ...answer.headers, ...(await corsHeaders(context, request, answer)) } };
   } catch (thrown) {
-    const error = asTenantError(thrown);
+    const error = asTenantError(thrown, request.params, request.headers);
     const cors = error.status >= 500 ? {} : await corsHeaders(context, request, {});
     if (Object.keys(cors).length === 0) throw thrown;
     const answer = swiftErrors(error, request);
