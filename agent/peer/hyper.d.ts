@@ -175,8 +175,8 @@ declare module 'hypercore' {
     readonly manifest: Manifest | null;
     readonly length: number;
     readonly fork: number;
-    /** Blocks from 0 on that are here without a gap. */
     readonly byteLength: number;
+    /** Blocks from 0 on that are here without a gap. */
     readonly contiguousLength: number;
     readonly writable: boolean;
     readonly peers: readonly HypercorePeer[];

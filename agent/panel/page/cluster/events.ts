@@ -73,7 +73,8 @@ export const EventsPage = (): Children => {
     list<ReturnType<typeof rowOf>>({
       live: { value: isNamed ? events?.map((event) => rowOf(event, names)) : undefined, error },
       noun: 'events',
-      keyOf: ({ event }) => `${event.host}/${event.sequence}`,
+      // Each of a host's logs has its own sequence.
+      keyOf: ({ event }) => `${event.host}/${event.sequence}/${event.atMs}/${event.requestId}`,
       sort: '-Time',
       columns: [
         { title: 'Event', value: (row) => row.action },
