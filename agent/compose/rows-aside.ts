@@ -11,6 +11,7 @@ import { writeFileAtomic } from '../base/atomic-file.ts';
 import { movePath } from '../base/durable-path.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import { type LocalStore, openKeyValue } from '../store/lmdb-key-value.ts';
+import { shrinkStore } from '../store/shrink.ts';
 import { storeFault } from '../store/store-fault.ts';
 import { openFirstLife } from './first-life.ts';
 
@@ -76,6 +77,12 @@ export const openRows = async (
   const rows = join(directory, 'rows');
   const fault = await checkRows(world, rows, uncleanEnds);
   if (fault) return { fault: `they are damaged (${fault})` };
+  try {
+    const freedBytes = await shrinkStore(rows);
+    if (freedBytes > 0) world.runtime.log.info('the metadata store was compacted', { freedBytes });
+  } catch (error) {
+    world.runtime.log.warn('cannot compact the metadata store', { error });
+  }
   try {
     return openKeyValue({ directory: rows });
   } catch (thrown) {

@@ -167,9 +167,7 @@ export const openKeyValue = (options: { readonly directory: string }): LocalStor
       // What finds no room stays in the log.
       if (log.last > applied) await settleAtOnce([]).catch(() => {});
       isClosing = true;
-      // lmdb-js gives a reader's snapshot back with a timer, which throws when the store was closed meanwhile.
-      await new Promise((resolve) => setTimeout(resolve));
-      await database.close();
+      await closeDatabase(database);
       log.close();
     },
   };
@@ -181,7 +179,13 @@ const format = { keyEncoding: 'binary', encoding: 'binary', maxDbs: 1 } as const
 export const openReadOnly = (path: string) =>
   open<Uint8Array, Uint8Array>({ ...format, path, readOnly: true });
 
-const openDatabase = (directory: string) => {
+export const closeDatabase = async (database: { close(): Promise<void> }): Promise<void> => {
+  // lmdb-js gives a reader's snapshot back with a timer, which throws when the store was closed meanwhile.
+  await new Promise((resolve) => setTimeout(resolve));
+  await database.close();
+};
+
+export const openDatabase = (directory: string) => {
   try {
     makeFolderSync(directory);
     return open<Uint8Array, Uint8Array>({

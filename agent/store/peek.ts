@@ -51,20 +51,23 @@ export const peekAtStore = (directory: string): StorePeek => {
     return tree.get(key);
   };
 
+  const close = (): void => {
+    for (const fd of files.values()) closeSync(fd);
+    files.clear();
+    applied = undefined;
+  };
+
   return {
     get(key) {
       for (let attempt = 0; attempt < attemptsMax; attempt++)
         try {
           return get(key);
         } catch {
-          // The caller has other ways to what it wants.
+          // A compact copy may have replaced the file. The caller has other ways to what it wants.
+          close();
         }
       return undefined;
     },
-    close() {
-      for (const fd of files.values()) closeSync(fd);
-      files.clear();
-      applied = undefined;
-    },
+    close,
   };
 };

@@ -59,6 +59,7 @@ export const exceptions = {
     'agent/store/write-ahead-log.ts': 1,
   },
   'drafts that `movePath` puts in place': {
+    'agent/store/shrink.ts': 1,
     'agent/hypervisor/qemu/boot.ts': 1,
     'cli/library/download.ts': 2,
     'cli/server/ssh-key.ts': 1,
