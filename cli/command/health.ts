@@ -8,6 +8,10 @@ import { bytes, type Format, printOne } from '../output.ts';
 import { online, settingsOf } from './options.ts';
 import { type Wait, waitOption, waitUntil } from './wait.ts';
 
+/** How backups are set up. Scripts that add a target, restore a cloud or replace a host must not hang on these. */
+const neverAwaited = /^BACKUP_(PENDING|PAUSED|MISSING|BUCKET_UNMATCHED)$/;
+const ignoredWhileUpgrading = /^(HOST_NOT_UPGRADED$|BACKUP_)/;
+
 const healthText = ({ status, hosts, layout, findings, advice = [], bytesToFree }: Health): string => {
   const state = `${layout.settled ? 'settled' : 'settling'}${layout.paused ? ', paused' : ''}`;
   const summary = `${status}: ${hosts.alive} of ${hosts.total} hosts alive, layout ${layout.newest} ${state}`;
@@ -43,7 +47,7 @@ export const healthCommands = (program: Command): void => {
   online(
     program.command('health').description('show whether all hosts are up and all data is fully replicated'),
   )
-    .addOption(waitOption('health is green'))
+    .addOption(waitOption('health is green, but for backups that are paused or yet to be made'))
     .option('--upgrading', 'with --wait: do not wait for hosts that are not upgraded yet, or for backups')
     .option('--check', 'exit with 0 for green, 1 for yellow, 2 for red, and 3 if the health is unknown')
     .action(async ({ wait, upgrading, check }: HealthOptions, command: Command) => {
@@ -54,11 +58,10 @@ export const healthCommands = (program: Command): void => {
         printHealth(format, health);
       };
       if (wait === undefined) return report(await ask());
+      const ignored = upgrading ? ignoredWhileUpgrading : neverAwaited;
       await waitUntil(wait, async () => {
         const health = await ask();
-        const pending = findingsIn(health).find(
-          ({ code }) => !(upgrading && /^(HOST_NOT_UPGRADED$|BACKUP_)/.test(code)),
-        );
+        const pending = findingsIn(health).find(({ code }) => !ignored.test(code));
         if (!pending) return report(health);
         // These last for hours, or until somebody acts.
         return pending.code.startsWith('BACKUP_') ? `${pending.text}. ${pending.nextStep}` : pending.text;

@@ -34,6 +34,15 @@ test('health: only --check turns the colour into the exit status, and an error h
   );
 });
 
+test('health --wait waits for a failed backup, but not for a paused target', async (t) => {
+  const waitWith = (code) =>
+    shoal(t, 'health --wait 0', {
+      health: { ...healthIs('yellow').health, details: [{ code, text: 'bad' }] },
+    });
+  t.like(await waitWith('BACKUP_PAUSED'), { status: 0, err: '' });
+  t.not((await waitWith('BACKUP_FAILED')).status, 0);
+});
+
 test('host maintain and drain: --wait fails with the reason of a server that cannot move', async (t) => {
   const servers = [{ id: '1', name: 'db', state: 'blocked', reason: 'no room', isMovable: true }];
   for (const [verb, goal] of [
