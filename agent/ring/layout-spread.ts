@@ -31,6 +31,8 @@ export interface SpreadWorld {
   readonly store: LayoutStore;
   history(): History;
   wishes(): Wishes;
+  /** All on the roster. Each sends news, also while it waits to enter the layout. */
+  hostCount(): number;
   /** Others worth asking. */
   reachable(): readonly HostId[];
   /** Those of them whose word a layout still waits for. */
@@ -135,7 +137,7 @@ export const layoutSpread = (world: SpreadWorld) => {
       const lagging = world.lagging();
       const nowMs = runtime.clock.monotonicMs();
       // Otherwise all hosts would ask the slowest one every second, for as long as it copies.
-      const restMs = newsPeriodMs * (newsSlowdown(newestOf(world.history())?.members.length ?? 0) - 1);
+      const restMs = newsPeriodMs * (newsSlowdown(world.hostCount()) - 1);
       for (const [host, atMs] of comparedAtMs) if (nowMs - atMs >= restMs) comparedAtMs.delete(host);
       const others = (lagging.length > 0 ? lagging : world.reachable()).filter(
         (host) => !comparedAtMs.has(host),

@@ -96,6 +96,7 @@ export const openRing = (world: RingWorld, options: RingOptions = {}): OwnRing =
   const isReachable = (host: HostId): boolean => host === self || members.isReachable(host);
   const reachable = (): HostId[] =>
     roster.list().flatMap(({ hostId }) => (hostId !== self && members.isReachable(hostId) ? hostId : []));
+  const hostCount = (): number => roster.list().length;
   const report = (what: string) => (error: unknown) =>
     log.error(what, { error: asShoalError(error).message });
 
@@ -141,6 +142,7 @@ export const openRing = (world: RingWorld, options: RingOptions = {}): OwnRing =
     rpc,
     gossip,
     store,
+    hostCount,
     reachable,
     lagging: () => waitedFor(keeper.history, 'syncAck').filter((host) => host !== self && isReachable(host)),
     history: () => keeper.history,
@@ -228,7 +230,7 @@ export const openRing = (world: RingWorld, options: RingOptions = {}): OwnRing =
   const beats = pulse(
     {
       ...{ runtime, log, self, keeper, spread, settle, moving, recall, plan },
-      ...{ newest, isPaused, found, report },
+      ...{ newest, hostCount, isPaused, found, report },
       isHeard: () => reachable().length > 0,
     },
     settings,

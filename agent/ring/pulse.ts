@@ -29,6 +29,7 @@ export interface PulseWorld {
   readonly recall: Pick<ReturnType<typeof rebirth>, 'look'>;
   readonly plan: Pick<ReturnType<typeof planner>, 'look'>;
   newest(): Layout | undefined;
+  hostCount(): number;
   isPaused(): boolean;
   /** Is anybody there to hear news? */
   isHeard(): boolean;
@@ -93,7 +94,7 @@ export const pulse = (world: PulseWorld, settings: { readonly tickMs: number }) 
       // With nobody to hear it this would only put off the moment when somebody is.
       else if (now - comparedAtMs >= periodMs && world.isHeard()) {
         comparedAtMs = now;
-        if (now - publishedAtMs >= periodMs * newsSlowdown(newest()?.members.length ?? 0)) {
+        if (now - publishedAtMs >= periodMs * newsSlowdown(world.hostCount())) {
           publishedAtMs = now;
           spread.publish();
         }

@@ -5,12 +5,12 @@ import { fakeLog, hostId } from '../membership/fake-network.ts';
 import { firstLayout, layoutAfter, memberOf } from './make.ts';
 
 /** What one host sends in ten minutes in which the last host is still copying. */
-const sentWhileSettling = async (size) => {
+const sentWhileSettling = async (size, inLayout = size) => {
   const hosts = Array.from({ length: size }, (_, index) => hostId(index));
   const first = firstLayout(memberOf(hosts[0]), 8);
   const newest = layoutAfter(
     first,
-    hosts.map((host) => memberOf(host)),
+    hosts.slice(0, inLayout).map((host) => memberOf(host)),
     'joined',
   );
   const history = { live: [first, newest], progress: { ack: {}, sync: {}, syncAck: {} } };
@@ -25,13 +25,15 @@ const sentWhileSettling = async (size) => {
     ...{ runtime, log: fakeLog(), history: () => history, wishes: () => ({}), hear() {} },
     rpc: { self: hosts[0], handle() {}, request: async () => void sent.fetched++ },
     gossip: { subscribe() {}, publish: () => sent.published++ },
-    lagging: () => hosts.slice(-1),
+    lagging: () => [hosts[inLayout - 1]],
+    hostCount: () => size,
   });
   const idle = { look: () => false };
   pulse(
     {
       ...{ runtime, spread, self: hosts[0], settle: idle, moving: idle, recall: idle, plan: idle },
       ...{ keeper: { history }, newest: () => newest, isPaused: () => false, isHeard: () => true },
+      hostCount: () => size,
     },
     { tickMs: 500 },
   ).start();
@@ -47,8 +49,12 @@ test('pulse: a small cluster repeats its progress, and asks the slowest host, ev
   t.deepEqual(await sentWhileSettling(3), { published: 600, fetched: 600 });
 });
 
-for (const size of [48, 1_000])
-  test(`pulse: during a long rebalance of ${size} hosts, none receives more than a few messages a second`, async (t) => {
-    const { published, fetched } = await sentWhileSettling(size);
+for (const [size, inLayout] of [
+  [48, 48],
+  [200, 4],
+  [1_000, 1_000],
+])
+  test(`pulse: while ${inLayout} of ${size} hosts rebalance, none receives more than a few messages a second`, async (t) => {
+    const { published, fetched } = await sentWhileSettling(size, inLayout);
     for (const count of [published, fetched]) t.true(count > 1 && (count * size) / 600 < 4);
   });
