@@ -3,6 +3,7 @@
  * fetches it from whoever told; who is seen to lag is sent it at once. Now and then two random hosts compare all
  * they know of everyone's progress, for gossip may be lost.
  */
+import { isDeepStrictEqual } from 'node:util';
 import { asShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
 import {
@@ -115,23 +116,34 @@ export const layoutSpread = (world: SpreadWorld) => {
     }
   });
 
+  const standing = (): LayoutNews => {
+    const history = world.history();
+    const newest = newestOf(history);
+    const only = (numbers: Progress['ack']): Progress['ack'] => ({ [rpc.self]: numbers[rpc.self] ?? 0 });
+    const { ack, sync, syncAck } = history.progress;
+    return {
+      newest: newest?.version ?? 0,
+      digest: newest ? digestOf(newest) : null,
+      progress: { ack: only(ack), sync: only(sync), syncAck: only(syncAck) },
+      wishesDigest: digestOfWishes(world.wishes()),
+    };
+  };
+  let published: LayoutNews | undefined;
+
   return {
     differs,
     tell: (host: HostId): void => push(host, newestVersion()),
-    /** Where this host stands; with the layout that was agreed just now, or the wishes that are new. */
-    publish(fresh: { readonly layout?: Layout; readonly wishes?: Wishes } = {}): void {
-      const history = world.history();
-      const newest = newestOf(history);
-      const only = (numbers: Progress['ack']) => ({ [rpc.self]: numbers[rpc.self] ?? 0 });
-      const { ack, sync, syncAck } = history.progress;
-      gossip.publish('layout', {
-        newest: newest?.version ?? 0,
-        digest: newest ? digestOf(newest) : null,
-        progress: { ack: only(ack), sync: only(sync), syncAck: only(syncAck) },
-        wishesDigest: digestOfWishes(world.wishes()),
-        ...fresh,
-      });
+    /**
+     * Where this host stands, if that has changed; with the layout that was agreed just now, or the wishes that are new. All callers
+     * that waited for the same write to disk come here after it, and every host would have to check each one's message.
+     */
+    publish(fresh?: { readonly layout?: Layout; readonly wishes?: Wishes }): void {
+      const news = standing();
+      if (fresh || !isDeepStrictEqual(news, published)) gossip.publish('layout', { ...news, ...fresh });
+      published = news;
     },
+    /** In case gossip was lost. */
+    repeat: (): void => gossip.publish('layout', standing()),
     /** All that a random host knows; one that is waited for, where there is any: nobody else can speak for it. */
     async compare(): Promise<void> {
       const lagging = world.lagging();

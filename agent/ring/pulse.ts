@@ -23,7 +23,7 @@ export interface PulseWorld {
     ReturnType<typeof layoutKeeper>,
     'history' | 'isLost' | 'votesFrom' | 'knowsSynced' | 'retire'
   >;
-  readonly spread: Pick<ReturnType<typeof layoutSpread>, 'publish' | 'compare' | 'bootstrap'>;
+  readonly spread: Pick<ReturnType<typeof layoutSpread>, 'publish' | 'repeat' | 'compare' | 'bootstrap'>;
   readonly settle: Pick<ReturnType<typeof settling>, 'look' | 'isRunning'>;
   readonly moving: Pick<ReturnType<typeof moving>, 'look'>;
   readonly recall: Pick<ReturnType<typeof rebirth>, 'look'>;
@@ -96,7 +96,7 @@ export const pulse = (world: PulseWorld, settings: { readonly tickMs: number }) 
         comparedAtMs = now;
         if (now - publishedAtMs >= periodMs * newsSlowdown(world.hostCount())) {
           publishedAtMs = now;
-          spread.publish();
+          spread.repeat();
         }
         await spread.compare();
       }

@@ -58,3 +58,19 @@ for (const [size, inLayout] of [
     const { published, fetched } = await sentWhileSettling(size, inLayout);
     for (const count of [published, fetched]) t.true(count > 1 && (count * size) / 600 < 4);
   });
+
+test('spread: callers that waited for the same write publish its result once', (t) => {
+  const self = hostId(0);
+  const history = { live: [firstLayout(memberOf(self), 8)], progress: { ack: {}, sync: {}, syncAck: {} } };
+  const sent = [];
+  const spread = layoutSpread({
+    ...{ history: () => history, wishes: () => ({}), rpc: { self, handle() {} } },
+    gossip: { subscribe() {}, publish: (_, news) => sent.push(news.progress.syncAck[self]) },
+  });
+  for (const syncAck of [0, 0, 1, 1, 1]) {
+    history.progress.syncAck = { [self]: syncAck };
+    spread.publish();
+  }
+  spread.publish({ wishes: {} });
+  t.deepEqual(sent, [0, 1, 1]);
+});
