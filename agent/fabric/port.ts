@@ -50,8 +50,8 @@ export interface Fabric {
    */
   fence(portIds: readonly string[], remainingMs: number): Promise<void>;
   serveMetadata(handler: MetadataHandler): void;
-  /** Whether the guest of a plugged port accepts a connection, whatever its security groups. Throws if it cannot ask. */
-  probe(portId: string, tcpPort: number): Promise<boolean>;
+  /** Whether the guest of a plugged port answers ARP or on a TCP port, whatever its security groups. Throws if it cannot ask. */
+  probe(portId: string, what: number | 'arp'): Promise<boolean>;
   /** What this host's load balancers take, which servers cannot have. */
   balancerMemoryBytes(): number;
 }

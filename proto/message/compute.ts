@@ -143,7 +143,10 @@ export const computeMethods = {
   'guest.thaw': call(Hold, Type.Object({ wasFrozen: Type.Boolean() })),
   'guest.setPassword': call(Type.Object({ serverId: Text, user: Text, password: Text }), Nothing),
   'guest.answers': call(
-    Type.Object({ serverId: Text, tcpPort: OrNull(Type.Integer({ minimum: 1, maximum: 65_535 })) }),
+    Type.Object({
+      serverId: Text,
+      sign: Type.Union([Type.Enum(['agent', 'arp']), Type.Integer({ minimum: 1, maximum: 65_535 })]),
+    }),
     Type.Boolean(),
   ),
   'guest.screenshot': call(Text, Bytes),

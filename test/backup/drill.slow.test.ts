@@ -14,6 +14,7 @@ import { openClouds } from './dev-clouds.ts';
 const scripts = {
   good: 'sync',
   broken: 'dd if=/dev/zero of=/dev/vda bs=512 count=1 conv=fsync',
+  plain: 'touch /etc/no-agent; killall qemu-ga; dd if=/dev/zero of=/dev/vda bs=512 count=1 conv=fsync',
 };
 const needsRoot = process.getuid() === 0 ? undefined : 'only root can build the networks';
 
@@ -72,6 +73,11 @@ skipIf(test, qemuMissing() || needsRoot)(
       exit: 1,
       status: 'failed',
       reason: `Port 22 did not answer within ${seconds} s`,
+    });
+    // Nothing is known of this one: it has no guest agent, and names no port.
+    t.like(await drill('plain'), {
+      status: 'failed',
+      reason: `The server answers ARP, but its copy did not after ${seconds} s`,
     });
     t.regex(await home.finding('BACKUP_DRILL_FAILED'), /broken\\" failed its drill/);
     await home.ok('backup', 'drill', 'screenshot', 'broken', file('screen.png'));

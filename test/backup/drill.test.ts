@@ -126,7 +126,7 @@ test("drill: a stopped server boots from the target outside its owner's quota, a
   t.is((await rig.call('POST', '', { servers: ['other'] })).status, 404);
 });
 
-test('drill: silence fails a guest with a known agent or a port, and any other is not checked', async (t) => {
+test('drill: silence fails a guest with a known agent or a port, or with an original on the network', async (t) => {
   const rig = await openRig(t);
   const { network } = await rig.neutron('POST', '/networks', { network: {} });
   await rig.neutron('POST', '/subnets', {
@@ -138,7 +138,16 @@ test('drill: silence fails a guest with a known agent or a port, and any other i
     rig.guests.hasAgent = hasAgent;
     return (await rig.drill(id)).result;
   };
-  t.like(await resultWith(false), { status: 'unchecked', hasScreenshot: true });
+  const [original] = (await rig.neutron('GET', `/ports?device_id=${id}`)).ports;
+  for (const answersArp of [true, false]) {
+    rig.a.fabric.probe = async () => answersArp;
+    t.like(await resultWith(false), { status: 'unchecked', hasScreenshot: true });
+  }
+  rig.a.fabric.probe = async (portId) => portId === original.id;
+  t.like(await resultWith(false), {
+    status: 'failed',
+    reason: 'The server answers ARP, but its copy did not after 2 s',
+  });
   t.is((await rig.show(id)).bootedAtMs, null);
   t.is((await resultWith(true)).status, 'passed');
   t.like(await resultWith(false), { status: 'failed', reason: 'The guest agent did not answer within 2 s' });
@@ -146,7 +155,6 @@ test('drill: silence fails a guest with a known agent or a port, and any other i
 
   for (const value of ['0', '65536', '22 ', 'copy']) t.is((await rig.setCheck(id, value)).status, 400);
   await rig.setCheck(id, '443');
-  const [original] = (await rig.neutron('GET', `/ports?device_id=${id}`)).ports;
   rig.a.fabric.probe = async (portId, tcpPort) => portId === original.id || tcpPort !== 443;
   t.like(await resultWith(true), { status: 'failed', reason: 'Port 443 did not answer within 2 s' });
   await rig.setCheck(id, 'false');

@@ -17,7 +17,7 @@ const stepMsMax = 10 * secondMs;
 export const awaitGuest = async (
   { runtime, servers, guests }: Pick<DrillParts, 'runtime' | 'servers' | 'guests'>,
   { id, projectId }: Pick<Server, 'id' | 'projectId'>,
-  { tcpPort, timeoutMs }: { readonly tcpPort: number | null; readonly timeoutMs: number },
+  { sign, timeoutMs }: { readonly sign: 'agent' | number; readonly timeoutMs: number },
   signal: AbortSignal,
 ): Promise<boolean> => {
   const { clock, timers } = runtime;
@@ -30,7 +30,7 @@ export const awaitGuest = async (
     if (copy.wanted === 'stopped') return false;
     if (copy.epoch !== epoch) [epoch, silentMs] = [copy.epoch, 0];
     try {
-      if (await guests.answers(copy, tcpPort)) return true;
+      if (await guests.answers(copy, sign)) return true;
       silentMs += Math.min(clock.monotonicMs() - askedAtMs, stepMsMax);
       askedAtMs = clock.monotonicMs();
     } catch (error) {

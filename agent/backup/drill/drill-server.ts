@@ -98,24 +98,35 @@ export const drillServer = async (
     return png !== undefined;
   };
 
+  /** An answer to ARP does not prove a boot, but a copy that gives none has not come as far as its original. */
+  const isOnlyOriginalOnNetwork = async (server: Server, copyId: string): Promise<boolean> => {
+    const answers = (guest: Server | undefined): Promise<boolean | undefined> | undefined =>
+      guest && parts.guests.answers(guest, 'arp').catch(() => undefined);
+    const [original, copy] = await Promise.all([servers.find(server.id), servers.find(copyId, projectId)]);
+    return (await answers(copy)) === false && (await answers(original)) === true;
+  };
+
   const checkGuest = async (target: Target, server: Server, copyId: string, restore: Restore) => {
     const startedAtMs = restore.end?.atMs ?? 0;
     const check = drillCheckOf(server);
-    const tcpPort = typeof check === 'number' ? check : null;
+    const sign = typeof check === 'number' ? check : 'agent';
     const timeoutMs = target.drillTimeoutMs ?? drillTimeoutMsDefault;
     const restoreMs = Math.max(0, startedAtMs - restore.createdAtMs);
-    const isAlive = await awaitGuest(parts, { id: copyId, projectId }, { tcpPort, timeoutMs }, signal).catch(
+    const isAlive = await awaitGuest(parts, { id: copyId, projectId }, { sign, timeoutMs }, signal).catch(
       (error: unknown) => (hasCode(error, 'NOT_IMPLEMENTED') ? error : Promise.reject(error)),
     );
     const bootMs = Math.max(0, runtime.clock.wallMs() - startedAtMs);
     const seen = { restoreMs, hasScreenshot: await keepScreenshot(copyId) };
-    const what = tcpPort === null ? 'The guest agent' : `Port ${tcpPort}`;
+    const what = sign === 'agent' ? 'The guest agent' : `Port ${sign}`;
     if (isAlive instanceof ShoalError)
       return result('unchecked', `${what} cannot be checked. ${isAlive.message}`, seen);
-    if (isAlive) return result('passed', `${what} answered`, { ...seen, bootMs, hasAgent: tcpPort === null });
+    if (isAlive) return result('passed', `${what} answered`, { ...seen, bootMs, hasAgent: sign === 'agent' });
     const { hasAgent } = (await drills.get(store.reader(), drillId(job))) ?? {};
-    return check !== undefined || hasAgent || job.backup?.isQuiesced
-      ? result('failed', `${what} did not answer within ${timeoutMs / secondMs} s`, seen)
+    const seconds = timeoutMs / secondMs;
+    if (check !== undefined || hasAgent || job.backup?.isQuiesced)
+      return result('failed', `${what} did not answer within ${seconds} s`, seen);
+    return (await isOnlyOriginalOnNetwork(server, copyId))
+      ? result('failed', `The server answers ARP, but its copy did not after ${seconds} s`, seen)
       : result('unchecked', 'It has no guest agent, and its property shoal:drill names no port', seen);
   };
 

@@ -53,10 +53,10 @@ export interface Guests {
   /** Deletes the snapshots that `copyLocalDisks` made for this point, also if it failed or the server is gone. Idempotent. */
   releaseLocalCopies(serverId: string, pointId: string): Promise<void>;
   /**
-   * Whether the guest accepts a connection on that port or, without one, its guest agent answers. Throws if the guest could
+   * Whether the guest's agent answers, the guest answers ARP, or it accepts a connection on that TCP port. Throws if the guest could
    * not be asked: NOT_IMPLEMENTED if it has no port that its host can reach.
    */
-  answers(server: Pick<Server, 'id' | 'host'>, tcpPort: number | null): Promise<boolean>;
+  answers(server: Pick<Server, 'id' | 'host'>, sign: 'agent' | 'arp' | number): Promise<boolean>;
   /** A PNG. */
   screenshot(server: Pick<Server, 'id' | 'host'>): Promise<Uint8Array>;
 }

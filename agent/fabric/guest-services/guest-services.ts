@@ -7,7 +7,7 @@ import type { Fabric, MetadataHandler } from '../port.ts';
 import type { PortSpec } from '../spec/topology.ts';
 import type { Namespace } from '../system/command.ts';
 import { openListeners } from './listeners.ts';
-import { probeTcp } from './tcp-probe.ts';
+import { probeGuest } from './probe.ts';
 
 export interface GuestServices extends Pick<Fabric, 'serveMetadata' | 'probe'> {
   /** One call at a time. */
@@ -56,11 +56,11 @@ export const openGuestServices = (parts: {
     serveMetadata(next) {
       handler = next;
     },
-    async probe(portId, tcpPort) {
+    async probe(portId, what) {
       const port = parts.localPorts().find(({ id }) => id === portId);
       const namespace = port && byNetwork.get(port.networkId);
       if (!namespace) throw new ShoalError('BUSY', `Port ${portId} is not wired up on this host`);
-      return probeTcp(namespace, port, tcpPort);
+      return probeGuest(namespace, port, what);
     },
     close: () => closeAllBut([]),
   };
