@@ -16,6 +16,7 @@ import { startCeph } from '../bench/ceph.ts';
 import { run, startCloud, type TestCloud } from '../e2e/cloud.ts';
 import { lacking, skipIf } from '../skip.ts';
 import { signal } from './archive/rig.ts';
+import { openClouds } from './dev-clouds.ts';
 
 const commands = { ...s3 };
 
@@ -146,6 +147,31 @@ const checkPages = async (t, owner) => {
   t.is(String(await store.getOriginal(names[166], Buffer.alloc(9), signal)), 'first');
 };
 
+const checkReadOnlyStandby = async (t, owner) => {
+  await using cleanUp = new AsyncDisposableStack();
+  const standby = await (await openClouds(cleanUp)).cloud('standby');
+  const [ask, Bucket] = [clientOf(owner.endpoint, owner.credentials), 'followed'];
+  await ask('CreateBucket', { Bucket });
+  t.like(await addTarget(Bucket, owner), { status: 0 });
+  await backUp();
+  const Action = ['s3:PutObject', 's3:DeleteObject'];
+  const Statement = [{ Effect: 'Deny', Principal: '*', Action, Resource: 'arn:aws:s3:::followed/*' }];
+  await ask('PutBucketPolicy', { Bucket, Policy: JSON.stringify({ Version: '2012-10-17', Statement }) });
+  await t.throwsAsync(ask('PutObject', { Bucket, Key: 'x', Body: 'x' }), { name: 'AccessDenied' });
+  const file = (name) => join(source.directory, name);
+  await standby.up(
+    ...[1, '--follow', 's3://followed/site/a', '--endpoint', owner.endpoint],
+    ...['--credentials-file', file('followed.env'), '--key-file', file('recovery.key')],
+  );
+  await standby.ok('standby', 'status', '--wait', '120');
+  await standby.ok('standby', 'promote', '--force', '--wait', '120');
+  const [original, copy] = [file('original'), file('copy')];
+  await source.shoalOk('object', 'get', 'photos', 'reef', original);
+  await standby.ok('object', 'get', 'photos', 'reef', copy);
+  t.true((await readFile(copy)).equals(await readFile(original)));
+  await source.shoalOk('backup', 'target', 'remove', Bucket);
+};
+
 const resources = ['arn:aws:s3:::keeps', 'arn:aws:s3:::keeps/*'];
 
 skipIf(test.serial, lacking('openssl'))('a second shoal is a target, also behind a private CA', async (t) => {
@@ -158,6 +184,7 @@ skipIf(test.serial, lacking('openssl'))('a second shoal is a target, also behind
     { Effect: 'Deny', Principal: '*', Action: ['s3:DeleteObject'], Resource: resources[1] },
   ]);
   await checkPages(t, owner);
+  await checkReadOnlyStandby(t, owner);
 
   const [key, cert] = ['tls.key', 'tls.pem'].map((name) => join(second.directory, name));
   const request = 'req -x509 -newkey rsa:2048 -nodes -subj /CN=s3 -addext subjectAltName=IP:127.0.0.1';
