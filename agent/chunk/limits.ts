@@ -103,8 +103,10 @@ export const readCutsInFlightMax = 2;
 export const quickMs = 250;
 export const quickBytesPerSecond = MiB;
 
-/** Bodies that other hosts are sending here, in memory at once: 48 MiB. Later ones wait unread in their sockets. */
-export const receiveInFlightMax = 12;
+/** Bodies that other hosts are sending here, in memory at once: 64 MiB. Later ones wait on their senders. */
+export const receiveInFlightMax = 16;
+/** ... from one of them. If it has died, or a firewall drops its bulk port, each holds its place for seconds. */
+export const receivePerHostMax = 12;
 /** Bodies that are being sent to other hosts, in memory at once: 32 MiB. */
 export const sendInFlightMax = 8;
 /** ... to one of them: a host that was stopped while it took them holds no more until its connections are given up. */
@@ -112,7 +114,7 @@ export const sendPerHostMax = 4;
 /** Copies here that a put or a question meets, read at once to see whether they are good: 8 MiB. */
 export const recheckInFlightMax = 2;
 /**
- * Buffers kept between bursts: what uploads (12), receiving (12) and readers (8) hold. What is let go
+ * Buffers kept between bursts: what uploads (12), receiving from one host (12) and readers (8) hold. What is let go
  * instead stays in memory for long: V8 does not count shared memory, and the worker threads have seen it too.
  */
 export const bufferPoolBytesMax = 128 * MiB;

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
 import { chunkIdOf } from '../../agent/chunk/chunk-name.ts';
-import { sendInFlightMax, sendPerHostMax } from '../../agent/chunk/limits.ts';
+import { receiveInFlightMax, sendInFlightMax, sendPerHostMax } from '../../agent/chunk/limits.ts';
 import { putRepaired } from '../../agent/chunk/local/paced-files.ts';
 import { type BufferPool, bufferPool } from '../../agent/chunk/pacing/buffer-pool.ts';
 import { openPace } from '../../agent/chunk/pacing/pace.ts';
@@ -54,7 +54,9 @@ const open = async (ignores = false) => {
       const answer = await handler({
         ...{ from, method, headers, signal: options?.signal ?? signal },
         path: path.slice('chunk/'.length),
-        body: (async function* () {})(),
+        body: (async function* () {
+          if (options?.body) yield await options.body;
+        })(),
       });
       const { body } = answer;
       const length = body instanceof Uint8Array ? { 'content-length': String(body.length) } : {};
@@ -136,6 +138,18 @@ test('transfer: hosts that were stopped while they took chunks leave places for 
     await each.next();
     await each.return?.();
   }
+  t.is(host.serving.out.size, 0);
+});
+
+test('transfer: a host whose bodies cannot be fetched leaves places for another', async (t) => {
+  await using host = await open();
+  const never = Promise.withResolvers<Uint8Array>();
+  const stuck = Array.from({ length: 2 * receiveInFlightMax }, () =>
+    host.transfer.send('blocked' as HostId, host.id, never.promise, new AbortController().signal),
+  );
+  await host.transfer.send(other, host.id, host.bytes, AbortSignal.timeout(5_000));
+  never.reject(new Error('no connection'));
+  await Promise.all(stuck.map((sent) => t.throwsAsync(sent)));
   t.is(host.serving.out.size, 0);
 });
 

@@ -20,6 +20,7 @@ import {
   getTimeoutMs,
   putTimeoutMs,
   receiveInFlightMax,
+  receivePerHostMax,
   repairInFlightMax,
   sendInFlightMax,
   sendPerHostMax,
@@ -222,7 +223,7 @@ export const serveTransfer = ({
   missing(id: ChunkId): void;
   readonly shelf?: Shelf;
 }): void => {
-  const places = gate(receiveInFlightMax);
+  const enterToReceive = sendPlaces(receiveInFlightMax, receivePerHostMax);
   const enterToSend = sendPlaces(sendInFlightMax, sendPerHostMax);
   // Places of their own, so that no client's read queues behind a repair.
   const repairsMax = repairInFlightMax(files.directories.length);
@@ -265,18 +266,14 @@ export const serveTransfer = ({
       const diskClass = diskClassNamed(request.headers[classHeader]);
       const reserveShare = Math.min(1, Math.max(0, Number(request.headers[reserveHeader]) || 0));
       // A body is read only when it has a place: until then it waits on the other host.
-      await places.run(async () => {
-        const buffer = buffers.take(chunkBytesMax);
-        try {
-          await pace.foreground(
-            receive(shelf, id, request.body, buffer).then((bytes) =>
-              putAs(id, bytes, undefined, diskClass, undefined, reserveShare),
-            ),
-          );
-        } finally {
-          buffers.give(buffer);
-        }
-      }, request.signal);
+      using held = new DisposableStack();
+      held.defer(await enterToReceive(request.from, request.signal));
+      const buffer = held.adopt(buffers.take(chunkBytesMax), buffers.give);
+      await pace.foreground(
+        receive(shelf, id, request.body, buffer).then((bytes) =>
+          putAs(id, bytes, undefined, diskClass, undefined, reserveShare),
+        ),
+      );
       return {};
     }
     if (request.method === 'GET') {
