@@ -12,10 +12,12 @@ import { inside, type Namespace } from '../system/command.ts';
 const tcpScript = `
 for address; do timeout 1 bash --norc -c ': <> "/dev/tcp/$0/$1"' "$address" "$0" && echo answered && break; done
 exit 0`;
-/** $0 is the sender's address. The namespace has one link. */
+/** $0 is the sender's address. The namespace has one link. arping exits with 1 without an answer, but also after some errors. */
 const arpScript = `
-for address; do arping -q -f -w 3 -s "$0" "$address" && echo answered && break; done
-exit 0`;
+for address; do
+  error=$(arping -q -f -w 3 -s "$0" "$address" 2>&1) && echo answered && break
+  [[ $? = 1 && -z $error ]] || { echo "$error" >&2; exit 1; }
+done`;
 
 /** `what` is a TCP port or ARP. Throws if it cannot ask. */
 export const probeGuest = async (
