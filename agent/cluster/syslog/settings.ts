@@ -19,7 +19,10 @@ const Fields = Type.Object(
       Type.String({ minLength: 1, writeOnly: true, description: 'Its unencrypted key, in PEM.' }),
     ),
   },
-  { description: 'Server to which the [audit journal](../operate/monitoring.md#send-the-journal-to-syslog) is sent.' },
+  {
+    description:
+      'Server to which the [audit journal](../operate/monitoring.md#send-the-journal-to-syslog) is sent.',
+  },
 );
 export type SyslogSettings = Static<typeof Fields>;
 
