@@ -134,8 +134,8 @@ export const layoutSpread = (world: SpreadWorld) => {
     differs,
     tell: (host: HostId): void => push(host, newestVersion()),
     /**
-     * Where this host stands, if that has changed; with the layout that was agreed just now, or the wishes that are new. All callers
-     * that waited for the same write to disk come here after it, and every host would have to check each one's message.
+     * Sends this host's progress, with a layout that was just agreed or new wishes. Unchanged progress alone is not sent:
+     * many callers can wait for one write to disk, and each calls this after it.
      */
     publish(fresh?: { readonly layout?: Layout; readonly wishes?: Wishes }): void {
       const news = standing();

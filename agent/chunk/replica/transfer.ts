@@ -182,16 +182,16 @@ async function* lent(bytes: Uint8Array, letGo: () => void): AsyncGenerator<Uint8
 }
 
 /** Entering resolves with the way out. */
-const sendPlaces = (inFlightMax: number, perHostMax: number) => {
-  const sending = gate(inFlightMax);
+const placesByHost = (inFlightMax: number, perHostMax: number) => {
+  const all = gate(inFlightMax);
   /** By asking host: as many as the roster ever had. */
-  const sendingTo = new Map<HostId, Gate>();
+  const byHost = new Map<HostId, Gate>();
   return async (to: HostId, signal: AbortSignal): Promise<() => void> => {
-    const own = sendingTo.get(to) ?? gate(perHostMax);
-    sendingTo.set(to, own);
+    const own = byHost.get(to) ?? gate(perHostMax);
+    byHost.set(to, own);
     const leaveOwn = await own.enter(signal);
     try {
-      const leave = await sending.enter(signal);
+      const leave = await all.enter(signal);
       return () => {
         leave();
         leaveOwn();
@@ -223,11 +223,11 @@ export const serveTransfer = ({
   missing(id: ChunkId): void;
   readonly shelf?: Shelf;
 }): void => {
-  const enterToReceive = sendPlaces(receiveInFlightMax, receivePerHostMax);
-  const enterToSend = sendPlaces(sendInFlightMax, sendPerHostMax);
+  const enterToReceive = placesByHost(receiveInFlightMax, receivePerHostMax);
+  const enterToSend = placesByHost(sendInFlightMax, sendPerHostMax);
   // Places of their own, so that no client's read queues behind a repair.
   const repairsMax = repairInFlightMax(files.directories.length);
-  const enterToRepair = sendPlaces(repairsMax, repairsMax / 2);
+  const enterToRepair = placesByHost(repairsMax, repairsMax / 2);
   const absent = (id: ChunkId): ShoalError => {
     missing(id);
     return new ShoalError('NOT_FOUND', `Cannot send ${shelf.name} ${id}: it is not on this host`);
