@@ -255,7 +255,7 @@ export const findingTable = {
     'Put the backup back and run "shoal backup prune", or give it up with "shoal backup prune --forget ID".',
   ),
   BACKUP_DRILL_FAILED: warning(
-    'A server did not boot from its backup, that backup is damaged, or its drills keep being postponed',
+    'A server did not boot from its backup, that backup is damaged, or its drill is stuck or keeps being postponed',
     'See "shoal backup drill list" and "shoal backup drill screenshot". Remove the cause, then run "shoal backup run" and drill the server again.',
   ),
   BACKUP_DAMAGED: warning(

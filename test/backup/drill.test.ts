@@ -235,6 +235,33 @@ test('drill: two hosts on a schedule drill each server once, one at a time', asy
   t.deepEqual([projectCounts, await rig.leftovers()], [[1, 1], []]);
 });
 
+test('drill: one that is stuck alerts after 2 days, until it ends', async (t) => {
+  const rig = await openRig(t);
+  const { id } = await rig.newServer();
+  await rig.backUp();
+  const [reached, released] = [Promise.withResolvers(), Promise.withResolvers()];
+  rig.world.before = async () => {
+    if (rig.world.sealed.size === 0) return;
+    reached.resolve();
+    await released.promise;
+  };
+  await rig.call('POST', '', {});
+  await reached.promise;
+  t.deepEqual(rig.drillers[0].findings(), []);
+  const { clock } = rig.hosts[0].parts.runtime;
+  const [alert] = await untilSettled('it alerts', () => {
+    const before = clock.monotonicMs;
+    clock.monotonicMs = () => before() + dayMs;
+    rig.drillers[0].refresh();
+    return rig.drillers[0].findings().length > 0 && rig.drillers[0].findings();
+  });
+  t.like(alert, { code: 'BACKUP_DRILL_FAILED', subject: { id } });
+  t.regex(JSON.stringify(alert), /for over 2 days/);
+  released.resolve();
+  t.is((await rig.ended(id)).result.status, 'passed');
+  t.deepEqual(await rig.alerts(0), []);
+});
+
 for (const step of ['fetch', 'boot'])
   test(`drill: when its host dies during the ${step}, another finishes it and nothing is left`, async (t) => {
     const rig = await openRig(t);

@@ -50,6 +50,8 @@ export const openDrills = (
   const { runtime, members, formats, tables, gossip } = given;
   let watcher: Reconciler | undefined;
   let findings: CheckResult[] = [];
+  /** The job that this host saw last. Its own clock times it, which no wrong date can move. */
+  let seen: { readonly restoreId: string; readonly sinceMs: number } | undefined;
 
   const refresh = (): void => {
     gossip.publish(changedTopic, null);
@@ -122,6 +124,12 @@ export const openDrills = (
     await store.transact(id, (tx) => drills.set(tx, id, undefined));
   };
 
+  const runningMs = ({ restoreId }: Job): number => {
+    const nowMs = runtime.clock.monotonicMs();
+    if (seen?.restoreId !== restoreId) seen = { restoreId, sinceMs: nowMs };
+    return nowMs - seen.sinceMs;
+  };
+
   const reconcile = async (): Promise<void> => {
     if (!formats.has('backupDrills') || !ownShards(members).includes(shardOf(jobId))) {
       findings = [];
@@ -132,11 +140,17 @@ export const openDrills = (
     const targets = await parts.targets.list();
     // A cluster without drills does not pay for reading all servers and watching the job.
     const isUsed = stored.size > 0 || targets.some(({ drillEveryMs }) => drillEveryMs);
-    if (isUsed || (await jobs.get(store.reader(), jobId))) runner.start();
+    const job = await jobs.get(store.reader(), jobId);
+    if (isUsed || job) runner.start();
     const candidates = (isUsed ? await drillable(parts, parts.servers.walk()) : []).flatMap((server) =>
       targets.map((target): Candidate => {
         const fresh = newDrill({ serverId: server.id, targetId: target.id });
-        return { drill: stored.get(fresh.id) ?? fresh, target, serverName: server.name };
+        return {
+          drill: stored.get(fresh.id) ?? fresh,
+          target,
+          serverName: server.name,
+          runningMs: job && drillId(job) === fresh.id ? runningMs(job) : 0,
+        };
       }),
     );
     findings = drillFindings(candidates);

@@ -8,11 +8,15 @@ import { type Drill, reasonOf } from './records.ts';
 const findingsMax = 20;
 /** A new server may wait a week for its first backup. */
 const postponedDaysMax = 8;
+/** Enough for a terabyte at 50 Mbit/s. */
+const runningDaysMax = 2;
 
 export interface Candidate {
   readonly drill: Drill;
   readonly target: Pick<Target, 'name' | 'drillEveryMs' | 'isPaused'>;
   readonly serverName: string;
+  /** How long this host has seen its drill run. */
+  readonly runningMs: number;
 }
 
 const isDue = ({ drill: { result, postponed }, target }: Candidate, nowMs: number): boolean => {
@@ -35,8 +39,10 @@ export const nextDrill = (candidates: readonly Candidate[], nowMs: number): Dril
         Number(b.isRequested) - Number(a.isRequested) || (a.result?.atMs ?? 0) - (b.result?.atMs ?? 0),
     )[0];
 
-const problemOf = ({ drill: { result, postponed }, target }: Candidate): string | undefined => {
+const problemOf = ({ drill: { result, postponed }, target, runningMs }: Candidate): string | undefined => {
   const at = `at the target "${target.name}"`;
+  if (runningMs >= runningDaysMax * dayMs)
+    return `has been in its drill ${at} for over ${runningDaysMax} days, and all other drills wait for it`;
   if (result?.status === 'failed')
     return `failed its drill from backup ${result.backup} ${at}. ${reasonOf(result, true)}`;
   const isScheduled = target.drillEveryMs && !target.isPaused;
