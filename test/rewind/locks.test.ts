@@ -85,6 +85,27 @@ test('a deleted server and its deleted volume come back from a locked point, unt
   t.is((await call('GET', `${path}/restore-points`)).status, 404);
 });
 
+test('a locked point outlasts a rebuild, a resize and the deletion that follows', async (t) => {
+  const rig = await openLockRig(t);
+  const { api, cloud, nova, reaches } = rig;
+  const { id, path } = await rig.newServer();
+  await rig.writeAll(id, 'old');
+  const point = await rig.take(path);
+  await rig.lock(path, point, '1d');
+  await nova.act(id, { rebuild: { imageRef: cloud.image.id } });
+  await reaches(id, 'ACTIVE');
+  await nova.act(id, { resize: { flavorRef: '3' } });
+  await reaches(id, 'VERIFY_RESIZE');
+  await nova.act(id, { confirmResize: null });
+  await reaches(id, 'ACTIVE');
+  await rig.writeAll(id, 'new');
+  await nova.ok('DELETE', path);
+  await untilGone(api, id);
+  await rig.look();
+  const copy = await rig.ok('POST', `${path}/rewind`, { to: point.id, as: 'back' });
+  t.deepEqual(await rig.readAll(copy.id), ['old', 'old']);
+});
+
 test('a transferred volume leaves its locked point with its former project, and a purge takes it', async (t) => {
   const rig = await openLockRig(t);
   const volumeId = await rig.newVolume();
