@@ -5,6 +5,7 @@ import { PassThrough } from 'node:stream';
 import test from 'ava';
 import { fileAnswer } from '../../agent/rewind/files/file-answer.ts';
 import { openGuestfish } from '../../agent/rewind/files/guestfish.ts';
+import { mountGuest } from '../../agent/rewind/files/mounts.ts';
 import { spellingsOf, textOf } from '../../agent/rewind/files/names.ts';
 import { receiveFile } from '../../cli/backup/receive-file.ts';
 import { temporaryFolder } from '../backup/archive/rig.ts';
@@ -47,4 +48,27 @@ test('a download that is short or cut off leaves no file, and none overwrites on
   await download('whole');
   await t.throwsAsync(download('other'), { code: 'CONFLICT' });
   t.is(readFileSync(join(folder, name), 'utf8'), 'whole');
+});
+
+test('a btrfs subvolume is mounted from its own disk when the kernel has swapped the disks', async (t) => {
+  // No option forces the swap, so these are the answers of libguestfs after one.
+  const mountedBy = async (minor, device) => {
+    const mounted = [];
+    const answers = {
+      version: `major: 1\nminor: ${minor}`,
+      'list-devices': '/dev/sda\n/dev/sdb',
+      'mountable-device /dev/sda': '/dev/sdb',
+      'mountable-device /dev/sdb': '/dev/sda',
+      '-inspect-os': `btrfsvol:${device}/@`,
+      'inspect-get-mountpoints btrfsvol:/dev/sda4/@': `/home: btrfsvol:${device}/@home\n/data: /dev/sdb1`,
+    };
+    const ask = async (command, ...words) => {
+      if (command.endsWith('mount-options')) mounted.push(words[1]);
+      return answers[[command, ...words].join(' ')] ?? '';
+    };
+    await mountGuest({ ask }, [], undefined);
+    return mounted;
+  };
+  const expected = ['btrfsvol:/dev/sda4/@', 'btrfsvol:/dev/sda4/@home', '/dev/sdb1'];
+  t.deepEqual([await mountedBy(48, '/dev/sdb4'), await mountedBy(58, '/dev/sda4')], [expected, expected]);
 });

@@ -21,10 +21,24 @@ const resolveSerial = (spec: string, serials: readonly (string | undefined)[], d
   return device ? device + partition : spec;
 };
 
+/**
+ * libguestfs names the disks in the order in which they were added, but its kernel may find them in another.
+ * Before release 1.58 it answers with the kernel's name for a btrfs subvolume, and takes that for another disk later.
+ */
+const askFilesystems = async (fish: Guestfish, command: string, ...words: string[]): Promise<string> => {
+  const answer = await fish.ask(command, ...words);
+  if (!answer.includes('btrfsvol:')) return answer;
+  if (Number(fieldsOf(await fish.ask('version')).get('minor')) >= 58) return answer;
+  const byKernelName = new Map<string, string>();
+  for (const device of (await fish.ask('list-devices')).split('\n'))
+    byKernelName.set(await fish.ask('mountable-device', device), device);
+  return answer.replace(/(?<=btrfsvol:)\/dev\/sd[a-z]+/g, (name) => byKernelName.get(name) ?? name);
+};
+
 /** Their types by name. It is slow, because it probes every partition. */
 const listFilesystems = async (fish: Guestfish): Promise<Map<string, string>> =>
   new Map(
-    [...fieldsOf(await fish.ask('list-filesystems'))].filter(
+    [...fieldsOf(await askFilesystems(fish, 'list-filesystems'))].filter(
       ([, type]) => !['swap', 'unknown'].includes(type),
     ),
   );
@@ -63,7 +77,8 @@ export const mountGuest = async (
   serials: readonly (string | undefined)[],
   wanted: string | undefined,
 ): Promise<Mounts> => {
-  const systems = wanted === undefined ? (await fish.ask('-inspect-os')).split('\n').filter(Boolean) : [];
+  const systems =
+    wanted === undefined ? (await askFilesystems(fish, '-inspect-os')).split('\n').filter(Boolean) : [];
   const root = systems.length === 1 ? systems[0] : undefined;
   // Without `utf8`, FAT may show names that are not ASCII with question marks.
   const optionsOf = async (device: string): Promise<string> =>
@@ -72,7 +87,7 @@ export const mountGuest = async (
   await fish.ask('mount-options', await optionsOf(top), top, '/');
   if (root === undefined) return { missing: [] };
   const devices = (await fish.ask('list-devices')).split('\n');
-  const fstab = [...fieldsOf(await fish.ask('inspect-get-mountpoints', root))];
+  const fstab = [...fieldsOf(await askFilesystems(fish, 'inspect-get-mountpoints', root))];
   const missing: string[] = [];
   for (const [point, spec] of fstab.sort(([a], [b]) => a.length - b.length)) {
     if (point === '/') continue;
