@@ -142,7 +142,7 @@ test('a cold migration is confirmed', async (t) => {
 
 test('a drain moves the guest away without a reboot', async (t) => {
   const [source, boot] = [await reaches('ACTIVE'), await bootId()];
-  await follow('shoal host drain NAME', { NAME: [source.name, '--wait'] });
+  await world.cloud.shoalOk('host', 'drain', source.name, '--wait');
   t.not((await show()).server['OS-EXT-SRV-ATTR:host'], source.name);
   t.is(await bootId(), boot);
   await world.cloud.shoalOk('host', 'undrain', source.name);
