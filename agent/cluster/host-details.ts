@@ -72,7 +72,10 @@ export const serveHostDetails = (parts: {
       .request(hostId, `cluster.${what}`, body, { timeoutMs })
       .catch((error: unknown) => {
         if (!hasCode(error, 'NOT_IMPLEMENTED')) throw error;
-        throw new ShoalError('NOT_IMPLEMENTED', `${refusal}: it runs an earlier release`);
+        throw new ShoalError(
+          'NOT_IMPLEMENTED',
+          `${refusal}: it runs an earlier release, or is still starting`,
+        );
       });
     return parseMessage(what, answers[what], answer);
   };

@@ -162,6 +162,17 @@ test('drill: silence fails a guest with a known agent or a port, or with an orig
   await rig.alerts(0);
 });
 
+test('drill: a host whose agent is starting does not leave the guest unchecked', async (t) => {
+  const rig = await openRig(t);
+  const { id } = await rig.newServer();
+  await rig.backUp();
+  let refusals = 2;
+  rig.guests.beforePing = async () => {
+    if (refusals-- > 0) throw new ShoalError('NOT_IMPLEMENTED', 'This agent has no such call');
+  };
+  t.is((await rig.drill(id)).result.status, 'passed');
+});
+
 test('drill: a guest whose agent froze it for the backup must answer at its first drill', async (t) => {
   const rig = await openRig(t);
   const { id } = await boot(rig.api, rig.cloud);

@@ -1,5 +1,5 @@
 /** Waits until the guest of a drill's copy answers. */
-import { hasCode, ShoalError } from '../../../proto/error.ts';
+import { ShoalError } from '../../../proto/error.ts';
 import { minuteMs, secondMs } from '../../../proto/units.ts';
 import type { Server } from '../../compute/port.ts';
 import type { DrillParts } from './parts.ts';
@@ -34,7 +34,7 @@ export const awaitGuest = async (
       silentMs += Math.min(clock.monotonicMs() - askedAtMs, stepMsMax);
       askedAtMs = clock.monotonicMs();
     } catch (error) {
-      if (hasCode(error, 'NOT_IMPLEMENTED') || clock.monotonicMs() - askedAtMs >= outageMs) throw error;
+      if (clock.monotonicMs() - askedAtMs >= outageMs) throw error;
     }
   }
   return false;

@@ -76,7 +76,7 @@ const blockersOn = async (parts: RequestParts, member: Member, facts?: PackageFa
   } catch (error) {
     return [
       hasCode(error, 'NOT_IMPLEMENTED')
-        ? 'its release is too old for this command'
+        ? 'its release is too old for this command, or its agent is still starting'
         : asShoalError(error).message,
     ];
   }

@@ -6,6 +6,7 @@ import { hasCode } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import { minuteMs, secondMs } from '../../../proto/units.ts';
 import type { Hypervisor } from '../../hypervisor/port.ts';
+import type { Formats } from '../../membership/formats.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Rpc } from '../../peer/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
@@ -28,6 +29,7 @@ interface StartParts {
   readonly runtime: Runtime;
   readonly rpc: Rpc;
   readonly members: Members;
+  readonly formats: Formats;
   readonly records: Records;
   readonly hypervisor: Pick<Hypervisor, 'power'>;
   /** After a stop of the cluster, hosts that are down are expected back. */
@@ -70,9 +72,10 @@ export const openStartOrder = (parts: StartParts): StartOrder => {
   const haveStarted = async (host: HostId, servers: readonly Server[]): Promise<boolean> => {
     if (!members.isReachable(host)) return false;
     const ids = servers.map(({ id }) => id);
+    // A host of an earlier release never knows this call. Nor does an agent that is still starting.
     return rpc
       .request(host, 'compute.haveStarted', ids, { timeoutMs: askTimeoutMs })
-      .catch((error: unknown) => hasCode(error, 'NOT_IMPLEMENTED'));
+      .catch((error: unknown) => hasCode(error, 'NOT_IMPLEMENTED') && !parts.formats.has('clusterStop'));
   };
 
   /** The highest priority whose servers have not all started. Nobody waits for the lowest, so its hosts are not asked. */

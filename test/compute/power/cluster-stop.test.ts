@@ -37,7 +37,11 @@ test.serial(
     await world.sleep(2 * minuteMs);
     t.true(codesOn(world.hosts.a).includes('CLUSTER_STARTING'));
     t.is(await world.hostOf(db), 'c');
+    // It is reachable before it knows all calls.
+    world.isOld = () => true;
     await world.start('c');
+    await world.sleep(10 * secondMs);
+    world.isOld = undefined;
     await boots(world, 3);
     await world.sleep(30 * secondMs);
     t.deepEqual(world.told(/boots/), ['db boots', 'app boots', 'web boots']);
