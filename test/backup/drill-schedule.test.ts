@@ -36,6 +36,11 @@ test('drill schedule: a failure is repeated daily, postponements less and less o
   t.true(isDue(...Array(40).fill(['postponed', 7 * dayMs])));
 });
 
+test('drill schedule: a running drill alerts once it has run for 2 days', (t) => {
+  const alerts = (runningMs) => drillFindings([{ drill: drillOf('s'), target: {}, runningMs }]).length;
+  t.deepEqual([alerts(2 * dayMs - 1), alerts(2 * dayMs)], [0, 1]);
+});
+
 test('drill schedule: postponements alert after 8 days, until a drill has a result', (t) => {
   const alerts = (tries, target = weekly) =>
     drillFindings([{ drill: drillOf('s', ...tries), target }]).length;

@@ -162,7 +162,7 @@ test('drill: silence fails a guest with a known agent or a port, or with an orig
   await rig.alerts(0);
 });
 
-test('drill: a host whose agent is starting does not leave the guest unchecked', async (t) => {
+test('drill: only a host that keeps refusing to ask the guest leaves it unchecked, and not one that is starting', async (t) => {
   const rig = await openRig(t);
   const { id } = await rig.newServer();
   await rig.backUp();
@@ -171,6 +171,11 @@ test('drill: a host whose agent is starting does not leave the guest unchecked',
     if (refusals-- > 0) throw new ShoalError('NOT_IMPLEMENTED', 'This agent has no such call');
   };
   t.is((await rig.drill(id)).result.status, 'passed');
+  refusals = Number.POSITIVE_INFINITY;
+  t.like((await rig.drill(id)).result, {
+    status: 'unchecked',
+    reason: 'The guest agent cannot be checked. This agent has no such call',
+  });
 });
 
 test('drill: a guest whose agent froze it for the backup must answer at its first drill', async (t) => {
