@@ -5,7 +5,7 @@ import type { Server } from '../../compute/port.ts';
 import type { DrillParts } from './parts.ts';
 
 const pollMs = secondMs;
-/** For a host that cannot be asked. It outlasts a restart of its agent. */
+/** For a host that cannot be asked. It outlasts a restart of its agent, which answers NOT_IMPLEMENTED while it starts. */
 const outageMs = 3 * minuteMs;
 /** The most that one question counts for, so that a stalled host does not use up the guest's time. */
 const stepMsMax = 10 * secondMs;

@@ -50,7 +50,7 @@ export const openDrills = (
   const { runtime, members, formats, tables, gossip } = given;
   let watcher: Reconciler | undefined;
   let findings: CheckResult[] = [];
-  /** The job that this host saw last. Its own clock times it, which no wrong date can move. */
+  /** When this host first saw the present job, in monotonic time, so that a wrong date raises no alert. */
   let seen: { readonly restoreId: string; readonly sinceMs: number } | undefined;
 
   const refresh = (): void => {

@@ -37,7 +37,7 @@ test.serial(
     await world.sleep(2 * minuteMs);
     t.true(codesOn(world.hosts.a).includes('CLUSTER_STARTING'));
     t.is(await world.hostOf(db), 'c');
-    // It is reachable before it knows all calls.
+    // A starting agent is reachable before it knows all calls, and so answers as an old release does.
     world.isOld = () => true;
     await world.start('c');
     await world.sleep(10 * secondMs);
