@@ -76,6 +76,7 @@ export const withHosts = (body) => async (t) => {
       ...{ keyValue: host.agent?.keyValue, directory: host.agent?.directory, hasFabric: true },
       zone: name,
       hold,
+      formats: world.formats,
       runtime: world.runtime(),
       capacity: { vcpus: host.vcpus, memoryMiB: 4_096, diskGiB: 100 },
       hypervisor: hypervisorOf(host),

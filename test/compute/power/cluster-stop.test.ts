@@ -1,5 +1,6 @@
 /** A stop of the cluster and the order of starts, on simulated time. */
 import test from 'ava';
+import { fixedFormats } from '../../../agent/membership/formats.ts';
 import { minuteMs, secondMs } from '../../../proto/units.ts';
 import { withHosts } from '../powered-hosts.ts';
 
@@ -142,5 +143,20 @@ test.serial(
     t.deepEqual(world.told().sort(), ['db boots', 'other boots', 'web boots']);
     t.true(world.timeOf('web boots') >= world.timeOf('db boots') + 20_000);
     t.true(world.timeOf('other boots') < world.timeOf('db boots') + 5_000);
+  }),
+);
+
+test.serial(
+  'start order: during an upgrade, no server waits for a host of an earlier release',
+  withHosts(async (t, world) => {
+    await startAll(world);
+    await world.create('db', 'c', { priority: 90 });
+    await world.create('web', 'a', { priority: 10 });
+    for (const name of names) await world.cutPower(name);
+    world.story.length = 0;
+    Object.assign(world, { formats: fixedFormats(9), isOld: () => true });
+    await startAll(world);
+    await boots(world, 2, 10 * minuteMs);
+    t.true(world.timeOf('web boots') < world.timeOf('db boots') + minuteMs);
   }),
 );
