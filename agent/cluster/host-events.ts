@@ -61,14 +61,20 @@ const follows = (
 ): boolean =>
   seen.isDown !== isDown && (seen.isDown ? seen.incarnation >= incarnation : seen.incarnation > incarnation);
 
-const isRecorderOf = (members: Members, hostId: HostId): boolean => {
-  const up = members
+/** The hosts whose events this one records: those before it by id, back to the third that is up. */
+const subjectsOf = (members: Members): HostId[] => {
+  const ids = members
     .list()
-    .map((member) => member.hostId)
-    .filter((id) => members.isReachable(id))
+    .map(({ hostId }) => hostId)
     .sort();
-  const next = [...up.filter((id) => id > hostId), ...up.filter((id) => id < hostId)];
-  return next.slice(0, recordersMax).includes(members.self);
+  const own = ids.indexOf(members.self);
+  const subjects: HostId[] = [];
+  let upCount = 0;
+  for (const hostId of [...ids.slice(own + 1), ...ids.slice(0, own)].reverse()) {
+    subjects.push(hostId);
+    if (members.isReachable(hostId) && ++upCount === recordersMax) break;
+  }
+  return members.isReachable(members.self) ? subjects : [];
 };
 
 export const startHostEvents = (parts: EventParts): Pick<Reconciler, 'stop'> => {
@@ -162,7 +168,8 @@ export const startHostEvents = (parts: EventParts): Pick<Reconciler, 'stop'> => 
 
   const reconcile = async (signal: AbortSignal): Promise<void> => {
     if (!parts.isReady()) return;
-    const own = [...queues].filter(([hostId]) => isRecorderOf(members, hostId));
+    const subjects = new Set(subjectsOf(members));
+    const own = [...queues].filter(([hostId]) => subjects.has(hostId));
     // What fails stays queued. One host without a quorum must not hold up the events of the others.
     await Promise.allSettled(own.map(([hostId, queue]) => recordAll(hostId, queue, signal)));
   };

@@ -10,7 +10,7 @@ import { until } from '../until.ts';
 const setUp = (t, runtime = fakeRuntime()) => {
   const ids = [...'abcdef'];
   const register = fakeTables().registers({ name: 'shared' });
-  const world = { events: [], hasQuorum: true, uptimeMs: 0, witness: async () => false };
+  const world = { events: [], hasQuorum: true, uptimeMs: 0, lists: 0, witness: async () => false };
   const views = new Map();
   const get = async (...keys) => {
     if (!world.hasQuorum) throw new ShoalError('QUORUM_MISSED', 'no quorum');
@@ -22,7 +22,12 @@ const setUp = (t, runtime = fakeRuntime()) => {
     };
     views.set(self, view);
     const members = {
-      ...{ self, list: () => [...view.known.values()], get: (id) => view.known.get(id) },
+      self,
+      list() {
+        world.lists++;
+        return [...view.known.values()];
+      },
+      get: (id) => view.known.get(id),
       isReachable: (id) => !['dead', 'left'].includes(view.known.get(id).state),
       onChange(listener) {
         view.listener = listener;
@@ -59,6 +64,14 @@ test('host events: a death and a return are recorded once, however many see them
   await see('d', 'a', 'alive', 2);
   await see('bcde', 'a', 'left', 2);
   t.deepEqual(world.events, ['host.down a', 'host.up a', 'host.down a']);
+});
+
+test('host events: a pass lists the members once, however many events wait for other recorders', async (t) => {
+  const { world, see } = setUp(t);
+  await see('', 'a', 'alive', 1);
+  world.lists = 0;
+  await see('f', 'a', 'dead', 1);
+  t.deepEqual([world.lists, world.events], [1, []]);
 });
 
 test('host events: a death is recorded when all its recorders die with it', async (t) => {
