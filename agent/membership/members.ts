@@ -63,9 +63,8 @@ export const openMembers = async (world: MembersWorld, settings: MembersSettings
     publish: (fitness) => gossip.publish('members', { facts: [], fitness }),
   });
 
-  const get = (host: HostId): Member | undefined => {
-    const fact = core.get(host);
-    if (!fact) return undefined;
+  const describe = (fact: MemberFact): Member => {
+    const { host } = fact;
     const card = host === self ? ownCard : cards.get(host)?.card;
     const vitals = loads.get(host)?.vitals;
     const fitness = fitnesses.get(host);
@@ -83,7 +82,21 @@ export const openMembers = async (world: MembersWorld, settings: MembersSettings
     };
   };
 
-  const list = (): Member[] => [...core.list()].flatMap(({ host }) => get(host) ?? []);
+  /** All members are listed many times a second. An entry is dropped when a card, vitals, a fitness or the roster changes. */
+  const described = new Map<HostId, { readonly fact: MemberFact; readonly member: Member }>();
+  const memberOf = (fact: MemberFact): Member => {
+    const known = described.get(fact.host);
+    if (known?.fact === fact) return known.member;
+    const member = describe(fact);
+    // A fitness runs out unannounced.
+    if (fact.host !== self && !member.fitness) described.set(fact.host, { fact, member });
+    return member;
+  };
+  const get = (host: HostId): Member | undefined => {
+    const fact = core.get(host);
+    return fact && memberOf(fact);
+  };
+  const list = (): Member[] => Array.from(core.list(), memberOf);
   const bulletin = openBulletin({
     runtime,
     members: { self, list },
@@ -116,6 +129,7 @@ export const openMembers = async (world: MembersWorld, settings: MembersSettings
     gossip,
     isReachable,
     incarnation: () => core.own.incarnation,
+    changed: (host) => described.delete(host),
     isGossiped: () =>
       neighbours !== undefined && levelHas(parseHostVersion(ownCard.version).writes, 'vitalsGossip'),
   });
@@ -130,7 +144,10 @@ export const openMembers = async (world: MembersWorld, settings: MembersSettings
       [...core.list()]
         .filter(({ host, state }) => host !== self && isReachableState(state))
         .map((fact) => fact.host),
-    changed: (host) => tell(get(host)),
+    changed(host) {
+      described.delete(host);
+      tell(get(host));
+    },
     vitals: loads.take,
   });
 
@@ -196,7 +213,10 @@ export const openMembers = async (world: MembersWorld, settings: MembersSettings
       const news = checkNews(body);
       if (news.card?.host === from) cards.put(news.card, from);
       if (news.vitals) loads.hear(from, news.vitals);
-      if (news.fitness) fitnesses.hear(from, news.fitness);
+      if (news.fitness) {
+        fitnesses.hear(from, news.fitness);
+        described.delete(from);
+      }
       if (news.bulletin) bulletin.hear(news.bulletin);
       core.learn(believed(from, parseFacts(news.facts)), coreRuntime, from);
     }),
@@ -216,6 +236,7 @@ export const openMembers = async (world: MembersWorld, settings: MembersSettings
       tell({ hostId: host, name, state: 'left', incarnation });
     }
     names = new Map(members.map((member) => [member.hostId, member]));
+    described.clear();
   };
   for (const record of store.cards())
     if (roster.has(record.host as HostId)) cards.load(record);

@@ -18,6 +18,8 @@ export interface VitalsBookWorld {
   isReachable(host: HostId): boolean;
   /** Otherwise each host is told. */
   isGossiped(): boolean;
+  /** Another host's record has been replaced. */
+  changed(host: HostId): void;
 }
 
 export interface VitalsBook {
@@ -54,7 +56,9 @@ export const openVitalsBook = (world: VitalsBookWorld): VitalsBook => {
       !held ||
       record.incarnation > held.incarnation ||
       (record.incarnation === held.incarnation && record.sequence > held.sequence);
-    if (isNewer && from !== rpc.self) records.set(from, record);
+    if (!isNewer || from === rpc.self) return;
+    records.set(from, record);
+    world.changed(from);
   };
   const hear = (from: HostId, packed: unknown): void => take(from, checkVitals(unpackVitals(packed)));
   rpc.handle('membership.vitals', (from, body) => {

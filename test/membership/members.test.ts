@@ -231,6 +231,23 @@ test('members: loads are published, and a host that joins later learns them with
   t.is(a.get(first)?.vitals?.machines, 3, 'its own, too');
 });
 
+test('members: a member that was listed before shows its new load, card and fitness', async (t) => {
+  using town = village(3);
+  const [a, b] = await startAll(town);
+  const seen = () => a.list().find(({ hostId }) => hostId === b.self);
+  for (const machines of [1, 2]) {
+    b.setVitals(vitalsOf({ machines }));
+    await until('its load', () => seen().vitals?.machines === machines, 5_000);
+  }
+  b.setCard({ ...cardOf('host 1'), zone: 'z2/r1' });
+  await until('its card', () => seen().card.zone === 'z2/r1', 1_000);
+  b.setUnfit(true);
+  await until('its fitness', () => seen().fitness?.isUnfit, 500);
+  b.setUnfit(false);
+  await until('the end of its fitness', () => !seen().fitness);
+  t.pass();
+});
+
 test('members: malformed gossip and messages are refused and change nothing', async (t) => {
   using town = village(2);
   const [first, second] = town.hosts;

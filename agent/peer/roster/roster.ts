@@ -186,9 +186,8 @@ export const openRoster = async (
       chain = next;
     }
     if (chain.state === state) return { fresh: [], isBehind };
-    const known = new Set(steps.map(digestOf));
-    const fresh = chain.steps.filter((step) => !known.has(digestOf(step)));
-    const given = steps.filter((step) => !chain.steps.includes(step));
+    const fresh = chain.steps.filter((step, at) => step !== steps[at]);
+    const given = steps.filter((step, at) => step !== chain.steps[at]);
     const dropped = chain.steps.length > rosterStepsKeptMax ? rosterStepsDropped : 0;
     const nextBase = foldSteps(clusterId, base, chain.steps.slice(0, dropped));
     const nextSteps = chain.steps.slice(dropped);
