@@ -6,7 +6,7 @@ import type { ChunkId } from '../../../proto/ids.ts';
 import { type Code, codes } from '../../../proto/policy.ts';
 import { toHex } from '../../base/bytes.ts';
 import type { Partition } from '../../ring/port.ts';
-import { type Span, spanOf } from '../container/position.ts';
+import { type Span, spanOf, wholeRing } from '../container/position.ts';
 import { type Census, digestOfAll, emptyDigest, pageOf } from '../local/census.ts';
 import type { StripeFiles } from './files.ts';
 import { codeOf, suffixOf } from './name.ts';
@@ -32,10 +32,17 @@ export const stripeCensus = (ring: StripeRing, files: StripeFiles): StripeCensus
 
   /** By fragment index. */
   const digestsIn = async (partition: Partition): Promise<Map<number, string>> => {
+    const sums = await files.sums(spanIn(partition));
+    if (sums.size === 0) return new Map();
     const code = codeIn(partition);
     const suffix = code ? suffixOf(code) : 'none';
-    const own = [...(await files.sums(spanIn(partition)))].filter(([group]) => group.startsWith(suffix));
+    const own = [...sums].filter(([group]) => group.startsWith(suffix));
     return new Map(own.map(([group, sum]) => [Number.parseInt(group.slice(suffix.length), 16), toHex(sum)]));
+  };
+  /** Every layout version starts a walk, and a large cluster has tens of thousands of partitions. */
+  const holdsAny = async (): Promise<boolean> => {
+    for await (const _ of files.stripes(wholeRing)) return true;
+    return false;
   };
   /** Undefined if they differ. */
   const common = (digests: Iterable<string>): string | undefined => {
@@ -70,6 +77,7 @@ export const stripeCensus = (ring: StripeRing, files: StripeFiles): StripeCensus
       return pageOf(files, partitions.map(spanIn), after, (id) => wanted.has(ring.partitionOf(id)));
     },
     async *gaps() {
+      if (!(await holdsAny())) return;
       for (let partition = 0; partition < ring.partitionCount; partition++) {
         const digests = await digestsIn(partition);
         if (digests.size > 0 && !common([...digests.values(), ...dueDigests(partition, digests)]))
@@ -78,7 +86,8 @@ export const stripeCensus = (ring: StripeRing, files: StripeFiles): StripeCensus
     },
     async *surplus() {
       const seen = new Set<Code>();
-      for (let partition = 0; partition < ring.partitionCount; partition++) {
+      const isEmpty = !(await holdsAny());
+      for (let partition = 0; !isEmpty && partition < ring.partitionCount; partition++) {
         const [code, held] = [codeIn(partition), [...(await digestsIn(partition)).keys()]];
         if (!code || held.length === 0) continue;
         seen.add(code);
