@@ -22,7 +22,11 @@ const pageRows = 1_000;
 /** How long to wait for a pending transaction before assuming that its host died. Large ones get longer. */
 const lockWaitMs = 3_000;
 const lockWaitPerKeyMs = 10;
-const lockPollMs = 15;
+/**
+ * A waiter looks again after a share of the time that it has waited. The longer a queue, the older its waiters, so together
+ * they ask no more often than a few would.
+ */
+const lockPoll = { minMs: 15, maxMs: 1_000, shareOfAge: 1 / 4 };
 /** Twice the time for which a transaction is retried. */
 const abandonedAfterMs = 60_000;
 
@@ -159,7 +163,8 @@ export class Cells {
       if (record?.state !== 'pending') return record;
       const isOverdue = clock.monotonicMs() - sinceMs > lockWaitMs + record.keys.length * lockWaitPerKeyMs;
       if (isOverdue || isOlder(self, record)) return this.amend(id, { state: 'aborted' });
-      await timers.sleep(lockPollMs);
+      const ageMs = clock.wallMs() - self.startedAtMs;
+      await timers.sleep(Math.min(Math.max(lockPoll.minMs, lockPoll.shareOfAge * ageMs), lockPoll.maxMs));
     }
   }
 }
