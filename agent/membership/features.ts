@@ -144,6 +144,8 @@ export const featureTable = {
   bulletin: [11, 'One host polls shared records for all, which already works among the upgraded hosts'],
   /** Older hosts would wait for the progress of each host by gossip. */
   progressTotals: [11, "The voters collect a large cluster's progress with a layout"],
+  /** An older host would not know that the announcement is about a network. */
+  portsTopics: [11, 'Hosts that are only routed to a network do not read it again when its ports change'],
   /** An older host would ignore the fingerprint, and trust any public CA. */
   syslogFingerprints: [11, '`syslog.fingerprint`'],
   /** Older hosts would enable a directory's user whom an admin has disabled, and give a namesake a leaver's record. */

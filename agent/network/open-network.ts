@@ -3,7 +3,7 @@
 import type { CheckResult } from '../../proto/finding.ts';
 import type { HostId } from '../../proto/ids.ts';
 import { minuteMs } from '../../proto/units.ts';
-import type { TopologySource } from '../fabric/spec/topology.ts';
+import { type TopologySource, withoutPortsTopic } from '../fabric/spec/topology.ts';
 import type { Formats } from '../membership/formats.ts';
 import type { Members } from '../membership/port.ts';
 import type { Gossip } from '../peer/port.ts';
@@ -66,7 +66,7 @@ export const openNetwork = ({
     checkWritable: () => formats.require('networks', 'change network resources'),
     announce(ids) {
       if (ids.length === 0) return;
-      gossip.publish(changeTopic, ids);
+      gossip.publish(changeTopic, formats.has('portsTopics') ? ids : ids.map(withoutPortsTopic));
       notify(ids);
     },
   });

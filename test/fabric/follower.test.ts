@@ -1,5 +1,6 @@
 import test from 'ava';
 import { networksPerTurn, openFollower } from '../../agent/fabric/follower.ts';
+import { portsTopic } from '../../agent/fabric/spec/topology.ts';
 import { emptyState } from '../../agent/fabric/state.ts';
 
 test('follower: networks are read in turn, failed ones each time, and only a change asks for a new plan', async (t) => {
@@ -96,4 +97,30 @@ test('follower: what many hosts share is read less often, but at once when it is
   follower.distrust();
   await follower.refreshDue();
   t.deepEqual(reads, ['all', 'all']);
+});
+
+test('follower: a change of ports has a network read again, unless only a gateway leads to it', async (t) => {
+  const networks = [
+    { id: 'n', ports: [{ id: 'p', hostId: 'self' }] },
+    { id: 'outside', ports: [], isGatewayOnly: true },
+  ];
+  let reads = 0;
+  const source = {
+    hosts: async () => [{ hostId: 'self' }],
+    dutiesOf: async () => [],
+    async read() {
+      reads++;
+      return { networks, routers: [], rules: {}, groupAddresses: {} };
+    },
+  };
+  const state = { ...emptyState(), plugs: { p: { id: 'p', networkId: 'n' } } };
+  const follower = openFollower({ source, state, updated() {} }, 'self');
+  await follower.refreshDue();
+  const readsAfter = async (id) => {
+    reads = 0;
+    follower.changed([id]);
+    await new Promise(setImmediate);
+    return reads;
+  };
+  t.deepEqual([await readsAfter(portsTopic('outside')), await readsAfter(portsTopic('n'))], [0, 1]);
 });

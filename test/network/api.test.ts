@@ -8,8 +8,8 @@ import { brokenInvariants } from './invariants.ts';
 import { startNetworkApi } from './serve.ts';
 
 /** Project a has a port on a routed network, with a floating IP. */
-const startRouted = async (t) => {
-  const api = await startNetworkApi(t);
+const startRouted = async (t, formatLevel?) => {
+  const api = await startNetworkApi(t, formatLevel);
   const { create, call } = api;
   const external = await create('network', { 'router:external': true, is_default: true }, 'admin');
   await create('subnet', { network_id: external.id, cidr: '192.0.2.0/24' }, 'admin');
@@ -202,6 +202,18 @@ test('network API: changes of rules, members and floating IPs are announced', as
   await create('security_group_rule', { security_group_id: groupId, direction: 'ingress', protocol: 'icmp' });
   await call('DELETE', `/ports/${port.id}`);
   t.deepEqual(announced, [[groupId], [groupId, router.id].sort()]);
+});
+
+test('network API: a bound port is announced apart from its network, once every host understands that', async (t) => {
+  for (const [level, prefix] of [
+    [10, ''],
+    [11, 'ports/'],
+  ]) {
+    const { service, external, gossiped } = await startRouted(t, level);
+    gossiped.length = 0;
+    await service.topology.ensureSnatPort(external.id, hostId(0));
+    t.deepEqual(gossiped, [prefix + external.id]);
+  }
 });
 
 test('network API: before all hosts are upgraded it lists but refuses changes', async (t) => {

@@ -16,10 +16,11 @@ import { testMembers } from '../table/network.ts';
 
 export const startNetworkApi = async (t: ExecutionContext, formatLevel?: number) => {
   const tables = fakeTables();
+  const gossiped = [];
   const parts = {
     runtime: fakeRuntime(),
     tables: { ...tables, ...sharedTables(tables) },
-    gossip: { publish() {}, subscribe() {} },
+    gossip: { publish: (_topic, ids) => gossiped.push(...ids), subscribe() {} },
     journal: { append() {} },
     members: testMembers(hostId(0), [hostId(0)]),
     formats: fixedFormats(formatLevel),
@@ -79,6 +80,7 @@ export const startNetworkApi = async (t: ExecutionContext, formatLevel?: number)
     }),
   });
   return {
+    gossiped,
     url: api.url,
     clientOf,
     runtime: parts.runtime,

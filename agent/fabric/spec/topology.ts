@@ -178,11 +178,21 @@ export interface Topology {
   readonly balancers?: readonly PlacedBalancer[];
 }
 
+const portsPrefix = 'ports/';
+
+/** Announced for a network's bound ports. Every host may be routed to an external network, and needs none of its ports for that. */
+export const portsTopic = (networkId: string): string => portsPrefix + networkId;
+
+/** What a host before format 11 knows such an announcement by. */
+export const withoutPortsTopic = (id: string): string =>
+  id.startsWith(portsPrefix) ? id.slice(portsPrefix.length) : id;
+
 /** Would a change that was announced with this id change the topology? */
 export const mentions = (topology: Topology, id: string): boolean =>
   id in topology.rules ||
   id in topology.groupAddresses ||
-  [...topology.networks, ...topology.routers].some((item) => item.id === id);
+  [...topology.networks, ...topology.routers].some((item) => item.id === id) ||
+  topology.networks.some((network) => !network.isGatewayOnly && portsTopic(network.id) === id);
 
 export interface PortRef {
   readonly id: string;

@@ -1,4 +1,5 @@
 /** The kinds of resources with their references and indexes. The indexes are part of the stored format. */
+import { portsTopic } from '../../fabric/spec/topology.ts';
 import type {
   FloatingIpRecord,
   NetworkRecord,
@@ -166,7 +167,7 @@ export const ports = collection({
     sourceOf: isSourcePort(port) && port.hostId,
   }),
   affects: (port) => [
-    (port.hostId !== null || isInterfacePort(port)) && port.networkId,
+    isInterfacePort(port) ? port.networkId : port.hostId !== null && portsTopic(port.networkId),
     isRouterPort(port) && port.deviceId,
     ...port.securityGroupIds,
   ],
