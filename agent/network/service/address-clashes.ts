@@ -43,12 +43,13 @@ export const findUserOf = async (reader: Reader, address: string): Promise<strin
 
 /** In this host's share of the networks. */
 export const findAddressClashes = async (reader: Reader, members: Members): Promise<CheckResult[]> => {
-  const hosts = await listHosts(reader);
-  if (!hosts.some((host) => host.physicalNetworks.length > 0 || host.outsideNetworks)) return [];
-  const reserved = reservedBy(hosts);
+  const own = await networks.all(reader, ownShards(members));
+  const physical = own.filter(({ segment }) => segment.type !== 'vxlan');
+  // Each host that joins starts a search, so only those with such a network may list all hosts.
+  const reserved = physical.length > 0 ? reservedBy(await listHosts(reader)) : [];
   const findings: CheckResult[] = [];
-  for (const network of await networks.all(reader, ownShards(members))) {
-    if (network.segment.type === 'vxlan' || !(await hasClaimedAny(reader, network, reserved))) continue;
+  for (const network of physical) {
+    if (!(await hasClaimedAny(reader, network, reserved))) continue;
     for (const port of await ports.find(reader, 'network', network.id))
       for (const { address } of port.fixedIps) {
         const clash = clashOf(reserved, port, address);
