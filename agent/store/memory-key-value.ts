@@ -44,10 +44,10 @@ export const memoryKeyValue = (recover?: (writer: KeyValueWriter) => void): KeyV
     },
     put(key, value) {
       const at = position(key);
-      if (holds(at, key)) values[at] = Uint8Array.from(value);
+      if (holds(at, key)) values[at] = new Uint8Array(value);
       else {
         keys.splice(at, 0, Uint8Array.from(key));
-        values.splice(at, 0, Uint8Array.from(value));
+        values.splice(at, 0, new Uint8Array(value));
       }
     },
     delete(key) {

@@ -1,4 +1,5 @@
 /** Whole agents in the simulator, one cluster for each size in `--hosts`: what a host sends and receives. The counts are the same on any machine. */
+import { setFlagsFromString } from 'node:v8';
 import { minuteMs, secondMs } from '../../proto/units.ts';
 import { type Counts, loadsOf, sumOf, units } from '../sim/whole/scale/meter.ts';
 import type { Phase } from '../sim/whole/scale/phases.ts';
@@ -7,7 +8,7 @@ import { sized } from './size.ts';
 import { printTable, round } from './table.ts';
 
 /** In their order. */
-export const scaleCases = ['all-join', 'idle', 'one-joins', 'rollout', 'zone-lost'];
+export const scaleCases = ['all-join', 'servers-start', 'idle', 'one-joins', 'rollout', 'zone-lost'];
 const kindsShown = 6;
 
 const printBusiest = ({ hosts, seconds }: Phase): void => {
@@ -21,9 +22,21 @@ const printBusiest = ({ hosts, seconds }: Phase): void => {
   }
 };
 
+/** A large cluster takes many minutes for a phase. */
+const progressEveryMinute = () => {
+  let dueMs = performance.now() + minuteMs;
+  return (events: number, nowMs: number): void => {
+    if (events % 1_000 > 0 || performance.now() < dueMs) return;
+    dueMs += minuteMs;
+    console.error(`  ${events} events, ${Math.round(nowMs / secondMs)} s of virtual time`);
+  };
+};
+
 export const benchScale = async (options: BenchOptions): Promise<void> => {
   // It loads the whole agent, which the other benchmarks should not wait for.
   const { runPhases } = await import('../sim/whole/scale/phases.ts');
+  // 200 agents hold gigabytes, and each 64 MiB of new buffers would otherwise start a full collection.
+  setFlagsFromString('--external-memory-accounted-in-global-limit');
   const head = ['phase', 'hosts', 'seconds', ...units.flatMap((unit) => [`${unit}/s`, 'busiest'])];
   const rows: (string | number)[][] = [];
   for (const hosts of options.hosts)
@@ -32,6 +45,7 @@ export const benchScale = async (options: BenchOptions): Promise<void> => {
       phases: options.cases,
       idleMs: options.seconds * secondMs,
       settleMs: sized(minuteMs, 0),
+      progress: progressEveryMinute(),
       onPhase(phase) {
         const { mean, busiest } = loadsOf(phase.hosts, phase.seconds);
         const figures = units.flatMap((unit) => [mean[unit], busiest[unit]]);

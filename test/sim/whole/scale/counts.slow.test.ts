@@ -4,7 +4,7 @@ import { type Count, loadsOf, units } from './meter.ts';
 import { type Phase, runPhases } from './phases.ts';
 
 const sizes = [12, 24];
-const phases = ['all-join', 'idle', 'one-joins', 'zone-lost'];
+const phases = ['all-join', 'servers-start', 'idle', 'one-joins', 'zone-lost'];
 const found = new Map<string, Phase>();
 
 test.before(async () => {
@@ -53,4 +53,8 @@ test('scale: gossip and the progress of a layout cost a host no more among twice
   below(t, growthOf('idle', 'mean', 'messages', /gossip/), 1.25, 'gossip');
   for (const name of ['all-join', 'one-joins'])
     below(t, growthOf(name, 'mean', 'messages', /layout/), 1.25, name);
+});
+
+test('scale: when all join, the first host lists the hosts no more often for each of twice as many', (t) => {
+  below(t, growthOf('all-join', 'mean', 'rows', /^range .*network\.host/), 1.5, 'rows of hosts');
 });

@@ -88,7 +88,10 @@ export const runPhases = (run: ScaleRun): Promise<void> =>
       lastZone = await joinAll(cloud, run.hosts);
     });
     await untilGreen(cloud);
-    const ids = await addServers(cloud);
+    let ids = [];
+    await count('servers-start', async () => {
+      ids = await addServers(cloud);
+    });
     await cloud.sleep(run.settleMs);
     const later = {
       idle: () => cloud.sleep(run.idleMs),
