@@ -1,5 +1,5 @@
 /**
- * One cluster of 3 to 7 whole agents. Tenants and an operator call the real routes while hosts fail or are sick. Then health
+ * One cluster of 3 to 7 whole agents, or 10. Tenants and an operator call the real routes while hosts fail or are sick. Then health
  * must turn green by itself, one more host fails, and at last everything is deleted. docs/design/simulator.md has the laws.
  */
 
@@ -34,11 +34,10 @@ import { work } from '../whole/workload/workers.ts';
 
 const [providerSalt, lanSalt, deviceSalt, overlaySalt, unlockSalt] = [0x01dc, 0x1a9, 0x9c1, 0x3e6, 0x7a9];
 
-const drawShapes = (random) => {
-  const shapes = Array.from(
-    { length: random.pick([3, 3, 3, 3, 3, 3, 3, 3, 4, 4, 4, 5, 5, 6, 7]) },
-    () => ({}),
-  );
+const drawShapes = (random, seed) => {
+  const count = random.pick([3, 3, 3, 3, 3, 3, 3, 3, 4, 4, 4, 5, 5, 6, 7]);
+  // The bulletin and the voters' totals begin at nine hosts.
+  const shapes = Array.from({ length: seed % 25 === 24 ? 10 : count }, () => ({}));
   if (random.chance(0.2)) shapes[1 + random.int(2)].capacity = '0';
   return shapes;
 };
@@ -90,7 +89,7 @@ export const cloudScenario = ({
     runCloud(world, async (cloud) => {
       const random = world.random.fork();
       cloud.hasLan = prng(world.seed ^ lanSalt).chance(lanShare);
-      const site = await buildSite(cloud, 'a', drawShapes(random));
+      const site = await buildSite(cloud, 'a', drawShapes(random, world.seed));
       cloud.site = site;
       await populate(cloud, random);
       if (random.chance(companyShare))
