@@ -18,6 +18,7 @@ const objectBytes = 64 * KiB;
 const clients = 16;
 const pageNames = 1_000;
 const pages = sized(40, 2);
+const progressMs = 15 * secondMs;
 const returnMsMax = sized(35 * minuteMs, 0);
 
 const nameOf = (index: number): string => String(index).padStart(9, '0');
@@ -47,7 +48,15 @@ export const benchSmallObjects = async ({ counts, hosts: [hosts] }: BenchOptions
     inFlight = clients,
   ) => {
     const [before, startMs] = [await cloud.usage(), performance.now()];
-    let [slowestMs, retries] = [0, 0];
+    let [slowestMs, retries, done, peakBytes] = [0, 0, 0, 0];
+    using _progress = setInterval(async () => {
+      const { taken } = await store();
+      peakBytes = Math.max(peakBytes, taken);
+      const seconds = round((performance.now() - startMs) / secondMs);
+      console.error(
+        `${what}: ${done} of ${times} in ${seconds} s, slowest ${round(slowestMs)} ms, ${round(taken / hosts / MiB)} MiB a host`,
+      );
+    }, progressMs);
     const attempt = (index: number, left: number): Promise<unknown> =>
       work(index).catch((error) => {
         if (left === 0 || !error.message.includes(': 503 ')) throw error;
@@ -58,11 +67,14 @@ export const benchSmallObjects = async ({ counts, hosts: [hosts] }: BenchOptions
       const beganMs = performance.now();
       await attempt(index, 10);
       slowestMs = Math.max(slowestMs, performance.now() - beganMs);
+      done++;
     });
     const seconds = (performance.now() - startMs) / secondMs;
     const cpuMs = ((await cloud.usage()).cpuMs - before.cpuMs) / times;
     const [{ taken, length }, chunks] = [await store(), await spaceOf(cloud, 'v2/chunk/*')];
-    const space = [taken, length, chunks.taken].map((bytes) => bytes / hosts / MiB);
+    const space = [taken, Math.max(peakBytes, taken), length, chunks.taken].map(
+      (bytes) => bytes / hosts / MiB,
+    );
     rows.push([
       what,
       times,
@@ -113,6 +125,7 @@ export const benchSmallObjects = async ({ counts, hosts: [hosts] }: BenchOptions
       'CPU ms each',
       'slowest ms',
       'MiB a host: store',
+      'at its peak',
       'with holes',
       'chunks',
     ],
