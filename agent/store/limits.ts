@@ -46,3 +46,6 @@ export const holeBytesMin = 16 * KiB;
 export const holeBytesMax = 32 * MiB;
 export const holesPerSliceMax = 64;
 export const trimPauseMs = 5;
+
+/** A check of the store moves its snapshot after so many commits, whose freed pages wait for that. A move costs some ten reads. */
+export const snapshotCommitsMax = 4;

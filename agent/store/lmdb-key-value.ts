@@ -27,6 +27,7 @@ import { groupCommit } from './group-commit.ts';
 import { appliedKey, checkKey } from './key.ts';
 import type { KeyRange, KeyValue, KeyValueReader } from './key-value.ts';
 import { deletedBytesMax, fullDiskBytes, mapBytes, roomBytesMin } from './limits.ts';
+import { type Difference, type HeldSnapshot, movingSnapshot } from './moving-snapshot.ts';
 import { openReadCache } from './read-cache.ts';
 import { storeFault } from './store-fault.ts';
 import { decodeApplied, encodeApplied, entrySum } from './store-sum.ts';
@@ -36,7 +37,7 @@ import { logNames, openLog, type WriteAheadLog } from './write-ahead-log.ts';
 export interface LocalStore extends KeyValue {
   /** Groups of transactions on disk since the store was made. It never goes back, unless the disk does. */
   readonly commits: number;
-  /** Reads the whole file, and resolves with what is wrong with it. */
+  /** Reads the whole file, and resolves with what is wrong with it. Call it one at a time. */
   findDamage?(signal: AbortSignal): Promise<string | undefined>;
   /** Throws DAMAGED if one of its open files has lost its name. Writes to that succeed, and are gone at the next start. */
   checkFiles?(): void;
@@ -122,10 +123,12 @@ export const openKeyValue = (options: { readonly directory: string }): LocalStor
   const inodes = paths.map(inodeOf);
 
   let settled = applied;
-  /** A trim is the only other one who waits for either. */
+  /** Only a trim and a check wait for these, besides the commits. */
   const [treeLock, logLock] = [serial('the tree of the store', 2), serial('the log of the store', 2)];
   /** Of the tree's values that the log has deleted. */
   let deletedBytes = 0;
+  /** Of the check that is running. */
+  let checked: HeldSnapshot | undefined;
   /** Puts them into lmdb, which has all groups up to `last` then. */
   const writeTree = (changes: readonly Change[], last: number): Promise<void> =>
     cache.around(async () => {
@@ -135,17 +138,27 @@ export const openKeyValue = (options: { readonly directory: string }): LocalStor
           'DISK_FULL',
           `Cannot write to the store in ${JSON.stringify(directory)}: the disk is full`,
         );
+      const differences: Difference[] = [];
       try {
         await database.transaction(() => {
           let { sum = firstSum } = appliedIn(database);
           for (const { key, value } of changes) {
-            sum = (sum - entrySum(key, database.getBinaryFast(key)) + entrySum(key, value)) >>> 0;
+            const old = database.getBinaryFast(key);
+            const added = entrySum(key, value) - entrySum(key, old);
+            sum = (sum + added) >>> 0;
+            if (checked)
+              differences.push({
+                key: Buffer.from(key),
+                sum: added,
+                entries: (value ? 1 : 0) - (old ? 1 : 0),
+              });
             if (value) void database.put(key, value);
             else void database.remove(key);
           }
           void database.put(appliedKey, encodeApplied(last, sum));
         });
         settled = last;
+        checked?.noteCommit(differences);
       } catch (thrown) {
         throw await commitError(directory, thrown);
       } finally {
@@ -234,12 +247,16 @@ export const openKeyValue = (options: { readonly directory: string }): LocalStor
     },
     async findDamage(signal) {
       checkOpen();
-      // It keeps later commits from reusing the pages.
-      const reading = database.useReadTransaction();
+      assert(!checked, 'one check of the store runs at a time');
+      using snapshot = movingSnapshot({ database, betweenCommits: treeLock.run });
+      checked = snapshot;
       try {
-        return (await storeFault(directory, signal)) && (await storeFault(directory, signal));
+        // A commit that fails may have reached the disk all the same, and then looks like damage to one pass.
+        return (
+          (await storeFault(directory, signal, snapshot)) && (await storeFault(directory, signal, snapshot))
+        );
       } finally {
-        reading.done();
+        checked = undefined;
       }
     },
     async close() {
