@@ -2,7 +2,12 @@
 import test from 'ava';
 import { fixedFormats } from '../../agent/membership/formats.ts';
 import { memoryKeyValue } from '../../agent/store/memory-key-value.ts';
-import { copyPassesMax, copyRowsFew, splitLooksSpared } from '../../agent/table/limits.ts';
+import {
+  copyBodyBytesPerRow,
+  copyPassesMax,
+  copyRowsFew,
+  splitLooksSpared,
+} from '../../agent/table/limits.ts';
 import { openCutoffs } from '../../agent/table/owner/cutoff.ts';
 import { checkFence } from '../../agent/table/owner/fence.ts';
 import { owner } from '../../agent/table/owner/owner.ts';
@@ -12,6 +17,7 @@ import { copyRange } from '../../agent/table/split/range-copy.ts';
 import { splitWatch } from '../../agent/table/split/split-watch.ts';
 import { splitter } from '../../agent/table/split/splitter.ts';
 import { encodeSortKey, expecting, placeFinder } from '../../agent/table/storage/keys.ts';
+import { joinBody } from '../../agent/table/storage/row-body.ts';
 import { scanGroup } from '../../agent/table/storage/row-store.ts';
 import { steadyClock, steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
 import { fakeTables } from '../fake/tables.ts';
@@ -193,6 +199,20 @@ test('split: the copy of an open range rests for as long as it has worked, and t
   await fences.put('p', 'closed');
   await copy('g', 'm', 'closed');
   t.is(steadyClock.monotonicMs() - startMs, 2 * (20 + 20) + 2 * 20);
+});
+
+test('split: the copy of an open range does not rest after large rows, so that it overtakes steady uploads', async (t) => {
+  const { world, put, copy } = await openPagedHost(t);
+  for (const key of 'ad')
+    await put('thing', 'p', key, joinBody(Uint8Array.of(1), Buffer.alloc(copyBodyBytesPerRow)));
+  const { ask } = world.outbox;
+  world.outbox.ask = async (to, layout, operation) => {
+    if (operation.do === 'put') await steadyTimers.sleep(20);
+    return ask(to, layout, operation);
+  };
+  const startMs = steadyClock.monotonicMs();
+  t.is(await copy('a', 'g'), 6 + 2);
+  t.is(steadyClock.monotonicMs() - startMs, 2 * 20);
 });
 
 test('split watch: a range that has shrunk to the limit again is not split', async (t) => {
