@@ -49,3 +49,5 @@ export const trimPauseMs = 5;
 
 /** A check of the store moves its snapshot after so many commits, whose freed pages wait for that. A move costs some ten reads. */
 export const snapshotCommitsMax = 4;
+/** Of a check or a trim. Each read waits for a turn of the busy event loop, and both must be faster than the uploads. */
+export const readsInFlightMax = 16;

@@ -22,13 +22,10 @@ import {
   readOverflow,
 } from './checked-pages.ts';
 import { appliedKey, compareKeys } from './key.ts';
-import { keyBytesMax } from './limits.ts';
+import { keyBytesMax, readsInFlightMax } from './limits.ts';
 import { meta, pageFlags, tree } from './lmdb-file.ts';
 import { closedSnapshot, type MovingSnapshot } from './moving-snapshot.ts';
 import { decodeApplied, entrySum } from './store-sum.ts';
-
-/** Each read waits for a busy event loop, and the check must be faster than the uploads. */
-const valuesInFlightMax = 16;
 
 /** All pages are sound, so the store can be used, but some key or value is not what was written. */
 export const sumFault = 'its entries fail their checksum';
@@ -67,7 +64,7 @@ const walk = async (
       if (entry.isLong) long.push(entry);
       else visit(entry.key, entry.value);
     }
-    await mapLimit(long, valuesInFlightMax, async ({ key, value, length }) =>
+    await mapLimit(long, readsInFlightMax, async ({ key, value, length }) =>
       visit(key, await readOverflow(pages, value, length)),
     );
   };

@@ -6,6 +6,8 @@
  */
 import type { FileHandle } from 'node:fs/promises';
 import { ShoalError } from '../../proto/error.ts';
+import { mapLimit } from '../base/map-limit.ts';
+import { readsInFlightMax } from './limits.ts';
 import { header, meta, node, pageFlags, tree } from './lmdb-file.ts';
 
 export interface Commit {
@@ -61,23 +63,24 @@ export const usedPages = (file: FileHandle, pageBytes: number, signal: AbortSign
     isUsed.fill(1, first, first + count);
   };
 
-  const descend = async (number: number): Promise<void> => {
+  /** Resolves with the page's children. */
+  const visit = async (number: number): Promise<number[]> => {
     signal.throwIfAborted();
     mark(number, 1);
     const page = await loadPage(file, pageBytes, number);
     const flags = page.readUInt16LE(header.flags);
     if (numberAt(page, header.number) !== number || (flags !== pageFlags.leaf && flags !== pageFlags.branch))
       throw wrongPage(number);
+    const children: number[] = [];
     for (let slot = 0; slot < page.readUInt16LE(header.tableBytes); slot += 2) {
       const at = header.end + page.readUInt16LE(header.end + slot);
-      if (flags === pageFlags.branch) {
-        const child = page.readUIntLE(at, 6);
-        if (!isUsed[child]) await descend(child);
-      } else if (page.readUInt16LE(at + node.flags) !== 0) {
+      if (flags === pageFlags.branch) children.push(page.readUIntLE(at, 6));
+      else if (page.readUInt16LE(at + node.flags) !== 0) {
         const keyEnd = at + node.key + page.readUInt16LE(at + node.keyBytes);
         mark(numberAt(page, keyEnd + overflow.first), numberAt(page, keyEnd + overflow.count));
       }
     }
+    return children;
   };
 
   return {
@@ -88,7 +91,10 @@ export const usedPages = (file: FileHandle, pageBytes: number, signal: AbortSign
         larger.set(isUsed);
         isUsed = larger;
       }
-      for (const root of roots) if (!isUsed[root]) await descend(root);
+      for (let level = roots; level.length > 0; ) {
+        const unknown = level.filter((number) => !isUsed[number]);
+        level = (await mapLimit(unknown, readsInFlightMax, visit)).flat();
+      }
     },
     has: (page) => page >= pageCount || isUsed[page] === 1,
   };
