@@ -1,5 +1,6 @@
 import { randomBytes, randomInt } from 'node:crypto';
 import test from 'ava';
+import { Changes } from '../../agent/store/changes.ts';
 import { sub } from '../../agent/store/namespace.ts';
 import { batchBytesMax } from '../../agent/table/limits.ts';
 import { placeFinder } from '../../agent/table/storage/keys.ts';
@@ -126,4 +127,24 @@ test('one transaction drops few large rows, because the store reads them while a
   for (let at = 0; at < 20; at++) await table.put('p', String(at), { text: 'x'.repeat(64 * KiB) });
   await until(() => bodiesOn(hosts[0]).length === 20);
   t.is(await store.transact((writer) => dropRows(writer, placeFinder(hosts[0].ring)('thing', 'p'), 500)), 16);
+});
+
+test('a drop passes neither the rows that it leaves nor those that it has dropped', async (t) => {
+  const { hosts } = await cluster(t);
+  const [table, store] = [tableOf(hosts[0]), sub(hosts[0].keyValue, 'table')];
+  for (let at = 0; at < 20; at++) await table.put('p', String(at), { text: 'x'.repeat(64 * KiB) });
+  await until(() => bodiesOn(hosts[0]).length === 20);
+  let passed = 0;
+  const writer = new Changes({
+    get: (key) => store.get(key),
+    *range(range) {
+      for (const entry of store.range(range)) {
+        passed++;
+        yield entry;
+      }
+    },
+  });
+  const dropped = dropRows(writer, placeFinder(hosts[0].ring)('thing', 'p'), 500);
+  // Each is listed, and one more look finds that its group has another row.
+  t.is(passed, 2 * dropped);
 });

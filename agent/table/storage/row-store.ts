@@ -238,7 +238,8 @@ export const dropRow = (
   const bytes = writer.get(groupKey(partition, group));
   if (!bytes) return;
   const sums = addBodyBytes(groups.decode(bytes), -bodyBytesOf(old.state));
-  const [other] = writer.range({ ...rowsOfGroup(partition, group), limit: 1 });
+  // Rows are dropped from the front, where a search would pass all the deletions that the log still has.
+  const [other] = writer.range({ ...rowsOfGroup(partition, group), reverse: true, limit: 1 });
   if (!other) {
     writer.delete(groupKey(partition, group));
     return;
@@ -371,13 +372,16 @@ export const readByDigest = (
 /** Takes rows of a group off this disk, as if they had never been here: `limit` at most. Gives how many. */
 export const dropRows = (writer: KeyValueWriter, place: Place, limit: number): number => {
   const range = { ...rowsOfGroup(place.partition, place.group), limit };
-  const keys = Array.from(writer.range(range), ({ key }) => Uint8Array.from(key.subarray(rowKeyHeadBytes)));
+  const keys: Uint8Array[] = [];
   let bytes = 0;
-  for (const [at, key] of keys.entries()) {
-    if (bytes >= dropBytesMax) return at;
+  for (const { key, value } of writer.range(range)) {
+    keys.push(Uint8Array.from(key.subarray(rowKeyHeadBytes)));
+    bytes += bodyBytesOf(decodeRow(value).state);
+    if (bytes >= dropBytesMax) break;
+  }
+  for (const key of keys) {
     const stored = readRow(writer, place, key);
     if (stored) dropRow(writer, place, key, stored);
-    bytes += bodyBytesOf(stored?.state);
   }
   return keys.length;
 };
