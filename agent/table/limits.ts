@@ -191,6 +191,10 @@ export const censusRowsMax = 2_000;
 export const rangeRowsMax = 200_000;
 /** It is also split when its bodies exceed this for each row that it may have: 1.6 GB. */
 export const rangeBodyBytesPerRow = 8 * KiB;
+/** How full the first child is made, if a range of large rows grows at its end. The rest is room for late names. */
+export const appendedShare = 7 / 8;
+/** A range grows at its end if so many last rows are all newer than as many before its split point. By chance: once in 13,000. */
+export const appendedSampleRows = 8;
 /** Copying this much of a body takes about as long as one more row. */
 export const copyBodyBytesPerRow = 32 * KiB;
 /** A map is one row; one as long as this has some 10,000 ranges, and none of them splits any more. */

@@ -6,6 +6,7 @@ import {
   copyBodyBytesPerRow,
   copyPassesMax,
   copyRowsFew,
+  rangeBodyBytesPerRow,
   splitLooksSpared,
 } from '../../agent/table/limits.ts';
 import { openCutoffs } from '../../agent/table/owner/cutoff.ts';
@@ -14,11 +15,12 @@ import { owner } from '../../agent/table/owner/owner.ts';
 import { openRangeIndex } from '../../agent/table/owner/range-index.ts';
 import { poller } from '../../agent/table/quorum/poll.ts';
 import { copyRange } from '../../agent/table/split/range-copy.ts';
+import { splitPoint } from '../../agent/table/split/split-point.ts';
 import { splitWatch } from '../../agent/table/split/split-watch.ts';
 import { splitter } from '../../agent/table/split/splitter.ts';
 import { encodeSortKey, expecting, placeFinder } from '../../agent/table/storage/keys.ts';
 import { joinBody } from '../../agent/table/storage/row-body.ts';
-import { scanGroup } from '../../agent/table/storage/row-store.ts';
+import { groupAt, scanGroup } from '../../agent/table/storage/row-store.ts';
 import { steadyClock, steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
 import { fakeTables } from '../fake/tables.ts';
 import { hostId } from './cluster.ts';
@@ -213,6 +215,31 @@ test('split: the copy of an open range does not rest after large rows, so that i
   const startMs = steadyClock.monotonicMs();
   t.is(await copy('a', 'g'), 6 + 2);
   t.is(steadyClock.monotonicMs() - startMs, 2 * 20);
+});
+
+/** Writes rows with these numbers for names and bodies of 16 KiB, and resolves with the number at which they are split. */
+const pointOf = async (t, numbers: readonly number[], splitRows: number): Promise<number> => {
+  const { world, put } = await openHost(t);
+  const value = joinBody(Uint8Array.of(1), Buffer.alloc(2 * rangeBodyBytesPerRow));
+  for (const number of numbers) await put('thing', 'q', String(number).padStart(2, '0'), value);
+  const place = world.findPlace('thing', 'q');
+  const record = groupAt(world.keyValue, place.partition, place.group);
+  return Number(await splitPoint(world, place, record, splitRows, signal));
+};
+const ascending = Array.from({ length: 80 }, (_, index) => index);
+
+test('split point: large rows that come in the order of their names are split near their end', async (t) => {
+  t.is(await pointOf(t, ascending, 159), 69);
+  t.is(await pointOf(t, ascending, 120), 52);
+});
+
+test('split point: large rows that come in no order are split in the middle', async (t) => {
+  const scattered = ascending.map((index) => (37 * index) % 80);
+  t.is(await pointOf(t, scattered, 159), 40);
+});
+
+test('split point: a range is halved if its first child could not hold half of it', async (t) => {
+  t.is(await pointOf(t, ascending, 85), 40);
 });
 
 test('split watch: a range that has shrunk to the limit again is not split', async (t) => {

@@ -1,7 +1,7 @@
 /**
  * Each owner looks through its index of large and fenced groups (`range-index.ts`) for what there is to do about ranges:
  *
- *   larger than a range should be          their first live owner splits it, in the middle of its own rows
+ *   larger than a range should be          their first live owner splits it (`split-point.ts`)
  *   closed, and not gone                   the same goes on with it: whoever began may be dead
  *   gone                                   its rows are dropped here
  *
@@ -10,7 +10,6 @@
  */
 import { isTransient } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
-import { compareBytes } from '../../base/bytes.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Ring } from '../../ring/port.ts';
 import type { Log, Timers } from '../../runtime/ports.ts';
@@ -28,9 +27,9 @@ import { fenceOf, isFenceTable } from '../owner/fence.ts';
 import { isTooLarge, listRanges, type RangeIndex } from '../owner/range-index.ts';
 import type { Leaders } from '../quorum/leaders.ts';
 import { isOneVersion } from '../quorum/one-version.ts';
-import { type FindPlace, familyOf, groupKey, justAfter, type Place } from '../storage/keys.ts';
-import { stemOf } from '../storage/range-map.ts';
-import { dropRows, type GroupRecord, scanGroup } from '../storage/row-store.ts';
+import { type FindPlace, familyOf, groupKey } from '../storage/keys.ts';
+import { dropRows, type GroupRecord } from '../storage/row-store.ts';
+import { splitPoint } from './split-point.ts';
 import type { Splitter, SplitterSettings } from './splitter.ts';
 
 export interface SplitSettings extends SplitterSettings {
@@ -53,35 +52,12 @@ interface SplitWatchWorld {
   readonly log: Log;
 }
 
-const pageRows = 5_000;
-const nowhere = new Uint8Array();
-
 export const splitWatch = (world: SplitWatchWorld, settings: SplitSettings = {}) => {
   const { keyValue, findPlace, splitter, timers, log } = world;
+  const splitRows = settings.splitRows ?? rangeRowsMax;
   const stopping = new AbortController();
   const { signal } = stopping;
   let loops: readonly Reconciler[] = [];
-
-  /** What stands in the middle of the rows, as this host has them; undefined where they are all of one stem. */
-  const middleOf = async (place: Place, rows: number): Promise<string | undefined> => {
-    let from: Uint8Array = nowhere;
-    let left = Math.floor(rows / 2);
-    let first: string | undefined;
-    for (;;) {
-      const limit = Math.min(left + 1, pageRows);
-      const page = scanGroup(keyValue, place, { from, to: null, reverse: false, limit, values: false });
-      first ??= page.rows[0]?.sortKey;
-      const last = page.rows.at(-1)?.sortKey;
-      if (last === undefined || first === undefined) return undefined;
-      left -= page.rows.length;
-      if (left < 0 || page.complete) {
-        const at = stemOf(last);
-        return compareBytes(Buffer.from(stemOf(first)), Buffer.from(at)) < 0 ? at : undefined;
-      }
-      from = justAfter(Buffer.from(last));
-      await timers.sleep(0, signal);
-    }
-  };
 
   const drop = async (family: string, rangeKey: string): Promise<boolean> => {
     let isCalm = true;
@@ -97,13 +73,13 @@ export const splitWatch = (world: SplitWatchWorld, settings: SplitSettings = {})
 
   /** Resolves with whether no host has anything to do about the range. */
   const look = async (record: GroupRecord): Promise<boolean> => {
-    const { table, partitionKey, rows } = record;
+    const { table, partitionKey } = record;
     const family = familyOf(table);
     const place = findPlace(table, partitionKey);
     const fence = fenceOf(keyValue, findPlace, place);
     if (isFenceTable(table) && fence === 'gone') return drop(family, partitionKey);
     if (fence === 'gone') return true;
-    const isLong = !isFenceTable(table) && isTooLarge(record, settings.splitRows ?? rangeRowsMax);
+    const isLong = !isFenceTable(table) && isTooLarge(record, splitRows);
     if (fence !== 'closed' && !isLong) return true;
     if (world.leaders.of(place) !== world.self) return false;
     if (fence === 'closed') {
@@ -112,7 +88,7 @@ export const splitWatch = (world: SplitWatchWorld, settings: SplitSettings = {})
     }
     // Heirs may have any owners.
     if (!isOneVersion(world)) return false;
-    const at = await middleOf(place, rows);
+    const at = await splitPoint(world, place, record, splitRows, signal);
     if (at !== undefined) await splitter.split(family, partitionKey, at, signal);
     return false;
   };
