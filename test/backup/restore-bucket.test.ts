@@ -305,3 +305,22 @@ test('one object of a backup is what a GET gave, and only for members of its pro
   const { id: backup } = await backUp({ facts: { warnings } });
   await t.throwsAsync(getFile({ ...photos, path: 'dynamic', backup }), { message: /could not read all/ });
 });
+
+test('the progress of a bucket counts the objects that are stored in their rows', async (t) => {
+  const rig = await openRestoreRig(t);
+  const { ok } = clientOf(rig.s3);
+  await ok('PUT', '/photos');
+  await ok('PUT', '/photos/plain', { body: randomBytes(60_000) });
+  await ok('PUT', '/photos/sealed', { body: randomBytes(5_000), headers: managed });
+  await ok('PUT', '/photos/with-chunk', { body: randomBytes(70_000) });
+  await rig.backUp();
+
+  const resume = rig.pauseAfter(0);
+  const id = await rig.start({ ...photos, as: 'copy' });
+  await until(
+    'both small objects are counted',
+    async () => (await rig.show(id)).progress?.doneBytes === 65_000,
+  );
+  resume();
+  t.is((await rig.ended(id)).status, 'succeeded');
+});

@@ -202,6 +202,8 @@ export const copyObjects = async (
       }
       return { ...base, parts, content: joinContents(contents) };
     }
+    // `read` counts only chunks.
+    if (old.content.kind === 'inline') advance(old.bytes);
     if (old.content.kind === 'inline' && !managed && !manifest) return base;
     const more = old.versionId === undefined ? {} : { versionId: old.versionId };
     return { ...base, content: await write(old.content, upload, { of: uploadClaims, id, name, more }) };
