@@ -324,3 +324,23 @@ test('the progress of a bucket counts the objects that are stored in their rows'
   resume();
   t.is((await rig.ended(id)).status, 'succeeded');
 });
+
+test('a restore moves the objects of large rows to chunks while a metadata disk is tight', async (t) => {
+  const rig = await openRestoreRig(t);
+  const { ok } = clientOf(rig.s3);
+  await ok('PUT', '/photos');
+  const objects = [{}, managed, customer].map((headers) => ({ body: randomBytes(60_000), headers }));
+  for (const [name, object] of objects.entries()) await ok('PUT', `/photos/${name}`, object);
+  await ok('PUT', '/photos/tiny', { body: randomBytes(100) });
+  await rig.backUp();
+
+  const vitals = { storageFreeBytes: 2 ** 40, isRecordDiskTight: true };
+  rig.s3.objects.members.list = () => [{ state: 'alive', card: { capacityBytes: 2 ** 40 }, vitals }];
+  t.is(rig.s3.content.chunks.size, 0);
+  t.is((await rig.ended(await rig.start({ ...photos, as: 'copy' }))).status, 'succeeded');
+  t.is(rig.s3.content.chunks.size, 2);
+  for (const [name, { body, headers }] of objects.entries()) {
+    const answer = await ok('GET', `/copy/${name}`, { headers: headers === customer ? headers : {} });
+    t.true(body.equals(answer.bytes));
+  }
+});

@@ -12,9 +12,10 @@ import type { DataKeys } from '../../base/data-keys.ts';
 import { mapLimit } from '../../base/map-limit.ts';
 import { drawUuid } from '../../base/uuid.ts';
 import { readSavedContent } from '../../chunk/content/saved-content.ts';
+import { inlineBytesDefault } from '../../chunk/limits.ts';
 import { type Claim, type Content, type ContentStore, contentLength } from '../../chunk/port.ts';
 import type { ReadSavedChunk } from '../../flow/restoring.ts';
-import { requireRoom } from '../../membership/storage-room.ts';
+import { isAnyRecordDiskTight, requireRoom } from '../../membership/storage-room.ts';
 import { earliestMs } from '../../runtime/deletion.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import type { Context } from '../context.ts';
@@ -135,11 +136,16 @@ export const copyObjects = async (
       readSavedContent(saved, readChunk, oldVault, advance);
     // Its `md5` stays, because static links are fixed to that.
     const manifest = old.large && (await renameStatic(read(old.content), rename));
+    // As in an upload. Without the customer's key, the bytes can only be kept as they are.
+    const leavesRow =
+      old.bytes > inlineBytesDefault &&
+      old.seal?.kind !== 'customer' &&
+      isAnyRecordDiskTight(context.members);
     const write = async (saved: Content, holder: Uuid, claim: Claim): Promise<Content> => {
       const bytesMax = manifest?.length ?? contentLength(saved);
       const written = await content.write(manifest ? Readable.from([manifest]) : read(saved), {
         ...{ user: chunkUser(holder), claim, bytesMax, digests: [], signal, wholeChunks: true },
-        inlineBytesMax: saved.kind === 'inline' ? bytesMax : 0,
+        inlineBytesMax: saved.kind === 'inline' && !leavesRow ? bytesMax : 0,
         vault: newSeal && seals.open(newSeal, undefined).vault,
         code: availableCode(codeFor(container, old.storageClass)),
         diskClass: diskClassFor(container, old.storageClass),
@@ -204,7 +210,7 @@ export const copyObjects = async (
     }
     // `read` counts only chunks.
     if (old.content.kind === 'inline') advance(old.bytes);
-    if (old.content.kind === 'inline' && !managed && !manifest) return base;
+    if (old.content.kind === 'inline' && !managed && !manifest && !leavesRow) return base;
     const more = old.versionId === undefined ? {} : { versionId: old.versionId };
     return { ...base, content: await write(old.content, upload, { of: uploadClaims, id, name, more }) };
   };
