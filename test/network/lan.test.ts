@@ -84,7 +84,11 @@ test("a private network may use the hosts' numbers, and health names only clashe
   const { id: network_id } = await create('network', {});
   await create('subnet', { network_id, cidr });
   t.like(await create('port', { network_id }), { fixed_ips: [{ ip_address: '192.0.2.2' }] });
-  const clashes = () => findAddressClashes(service.store.reader(), testMembers(hostId(0), [hostId(0)]));
+  const clashes = (hosts = [hostId(0), hostId(1)]) =>
+    findAddressClashes(service.store.reader(), {
+      ...testMembers(hostId(0), [hostId(0)]),
+      get: (id) => (hosts.includes(id) ? { name: 'reef' } : undefined),
+    });
   const [first, second] = [await allocate(), await allocate()];
   t.deepEqual(await clashes(), []);
   await publish(1, { addresses: [first], gateways: [second] });
@@ -92,7 +96,8 @@ test("a private network may use the hosts' numbers, and health names only clashe
   t.like(found, [{ code: 'ADDRESS_CLASH' }, { code: 'ADDRESS_CLASH' }]);
   const texts = found.map(({ text }) => text).join('\n');
   t.regex(texts, /^Floating IP \S+ has 192\.0\.2\.5, which is an address of host/m);
-  t.regex(texts, /has 192\.0\.2\.6, which is a gateway of host/);
+  t.regex(texts, /has 192\.0\.2\.6, which is a gateway of host reef/);
+  t.deepEqual(await clashes([hostId(0)]), [], 'a removed host has no addresses');
 });
 
 test("a floating IP may point at a router's interface, which then stays", async (t) => {

@@ -46,7 +46,9 @@ export const findAddressClashes = async (reader: Reader, members: Members): Prom
   const own = await networks.all(reader, ownShards(members));
   const physical = own.filter(({ segment }) => segment.type !== 'vxlan');
   // Each host that joins starts a search, so only those with such a network may list all hosts.
-  const reserved = physical.length > 0 ? reservedBy(await listHosts(reader)) : [];
+  const hosts = physical.length > 0 ? await listHosts(reader) : [];
+  // A removed host's record stays until the sweep.
+  const reserved = reservedBy(hosts.filter(({ hostId }) => members.get(hostId)));
   const findings: CheckResult[] = [];
   for (const network of physical) {
     if (!(await hasClaimedAny(reader, network, reserved))) continue;
