@@ -85,7 +85,8 @@ const inForeground = async (rehearsal: Rehearsal, start: () => Promise<void>): P
     await watch(rehearsal, stop.signal);
   } finally {
     say('Stopping ...');
-    await takeDown(rehearsal);
+    // Another `dev up` may have added hosts.
+    await takeDown(devClusterIn(rehearsal.directory) ?? rehearsal);
     say('Stopped.');
   }
 };
