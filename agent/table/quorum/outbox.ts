@@ -147,10 +147,7 @@ export const outbox = (world: {
         if (!next) break;
         if (clock.monotonicMs() - next.sinceMs > attemptTimeoutMs) {
           next.reject(
-            new ShoalError(
-              'TIMEOUT',
-              `Cannot ask host ${to}: ${lane.queue.length} more requests are waiting for it`,
-            ),
+            new ShoalError('TIMEOUT', `Cannot ask host ${to}: it has not answered earlier requests in time`),
           );
           continue;
         }

@@ -189,7 +189,7 @@ const missed = (
   const need = sets.map(({ owners, quorum }) => `${quorum} of ${owners.length}`).join(' and ');
   return new ShoalError(
     'QUORUM_MISSED',
-    `Cannot ${action}: ${need || 'known'} replicas are needed, ${failures.size} failed` +
+    `Cannot ${action}: ${need ? `${need} replicas are needed, ${failures.size} failed` : 'this host knows of no replicas'}` +
       (last instanceof Error ? ` (${last.message})` : ''),
     { details: { failed: [...failures.keys()] }, cause: last },
   );
