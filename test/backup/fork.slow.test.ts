@@ -16,13 +16,15 @@ const userData = (connect, talk, peer, outside) =>
   Buffer.from(`#!/bin/sh
 cat > /etc/talk <<'END'
 #!/bin/sh
-keep() { echo $1 | dd of=/log oflag=append conv=notrunc,fsync 2> /dev/null && echo "synced $1." > /dev/console; }
+. /etc/record-tools
+keep() { echo $1 >> /log && echo "synced $1." > /dev/console; }
 ${talk}
 END
 cat > /etc/records <<'END'
 #!/bin/sh
-touch /log
-count=$(awk '$1 != NR { exit } { good = NR } END { print good + 0 }' /log)
+. /etc/record-tools
+open_logs /log
+count=$(count_of /log)
 until ping -c 1 -W 1 ${peer}; do sleep 1; done
 ping -c 2 -W 2 ${outside} && outside=open || outside=closed
 echo "found $count with $(cat /sys/class/net/eth0/address), outside $outside." > /dev/console
@@ -50,7 +52,7 @@ skipIf(test, qemuMissing())(
       ).server.id;
     };
     // The second stores a record only after the first has, which then waits for it.
-    const send = 'while usleep 50000; do n=$((n + 1)); keep $n; echo $n; read done || exit; done';
+    const send = 'while rest 0.1; do n=$((n + 1)); keep $n; echo $n; read done || exit; done';
     const originals = [
       await add(
         'first',

@@ -16,14 +16,14 @@ cat > /etc/writer <<'END'
 #!/bin/sh
 mkdir -p /data
 until mount -t ext4 /dev/vdb /data; do sleep 1; done
-touch /log /data/log
-found() { awk '$1 != NR { exit } { good = NR } END { print good + 0 }' $1; }
-count=$(found /log)
-echo "records found $count $(found /data/log)." > /dev/console
+. /etc/record-tools
+open_logs /log /data/log
+count=$(count_of /log)
+echo "records found $count $(count_of /data/log)." > /dev/console
 [ $count = 0 ] || exit
-while usleep 20000; do
+while rest 0.1; do
   count=$((count + 1))
-  for log in /log /data/log; do echo $count | dd of=$log oflag=append conv=notrunc,fsync 2> /dev/null || exit; done
+  for log in /log /data/log; do echo $count >> $log || exit; done
   echo "records synced $count." > /dev/console
 done
 END

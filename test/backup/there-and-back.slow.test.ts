@@ -17,12 +17,13 @@ import { openClouds } from './dev-clouds.ts';
 const writer = `#!/bin/sh
 cat > /etc/writer <<'END'
 #!/bin/sh
-touch /log
-count=$(awk '$1 != NR { exit } { good = NR } END { print good + 0 }' /log)
+. /etc/record-tools
+open_logs /log
+count=$(count_of /log)
 echo "records found $count." > /dev/console
-while usleep 200000; do
+while rest 0.3; do
   count=$((count + 1))
-  echo $count | dd of=/log oflag=append conv=notrunc,fsync 2> /dev/null || exit
+  echo $count >> /log || exit
   echo "records synced $count." > /dev/console
 done
 END

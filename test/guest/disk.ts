@@ -20,13 +20,14 @@ export const buildDisk = async (root: string, work: string, out: string): Promis
     [
       'set root=(hd0,msdos1)',
       // The kernel's timer check fails on an emulated CPU that has to wait for the host's.
-      'linux /boot/vmlinuz root=LABEL=shoal-root console=tty0 console=ttyS0 quiet edd=off no_timer_check',
-      'initrd /boot/initrd.gz',
+      // `linux` in place of `linux16` would take 3 s longer on such a CPU.
+      'linux16 /boot/vmlinuz root=LABEL=shoal-root console=tty0 console=ttyS0 quiet edd=off no_timer_check',
+      'initrd16 /boot/initrd.gz',
       'boot',
       '',
     ].join('\n'),
   );
-  const modules = ['biosdisk', 'part_msdos', 'ext2', 'linux'];
+  const modules = ['biosdisk', 'part_msdos', 'ext2', 'linux16'];
   await run('grub-mkimage', [
     '-O',
     'i386-pc',

@@ -3,13 +3,15 @@ export const recordWriter = `#!/bin/sh
 cat > /etc/writer <<'END'
 #!/bin/sh
 read boot < /proc/sys/kernel/random/boot_id
-mkdir -p /records; touch /records/log
-count=$(awk '$1 != NR { exit } { good = NR } END { print good + 0 }' /records/log)
+. /etc/record-tools
+mkdir -p /records; open_logs /records/log
+count=$(count_of /records/log)
 echo "records $boot found $count." > /dev/console
-while usleep 250000; do
+while rest 0.4; do
   count=$((count + 1))
-  echo $count > /records/$((count % 20)).$count; rm -f /records/$(((count + 1) % 20)).*
-  echo $count | dd of=/records/log oflag=append conv=notrunc,fsync 2> /dev/null || exit
+  [ $((count % 20)) != 0 ] || rm -f /records/file.*
+  echo $count > /records/file.$count
+  echo $count >> /records/log || exit
   echo "records $boot synced $count." > /dev/console
 done
 END
@@ -22,15 +24,15 @@ export const twoDiskWriter = `#!/bin/sh
 cat > /etc/writer <<'END'
 #!/bin/sh
 read boot < /proc/sys/kernel/random/boot_id
+. /etc/record-tools
 mkdir -p /records /second
 until mount -t ext4 /dev/vdb /second || mount -t ext4 /dev/vdc /second; do sleep 1; done
-touch /records/log /second/log
-last() { awk '$1 != NR { exit } { good = NR } END { print good + 0 }' $1; }
-add() { echo $count | dd of=$1 oflag=append conv=notrunc,fsync 2> /dev/null || exit; }
-count=$(last /records/log)
-echo "records $boot found $count and $(last /second/log)." > /dev/console
-[ $count = $(last /second/log) ] || add /second/log
-while usleep 20000; do
+open_logs /records/log /second/log
+add() { echo $count >> $1 || exit; }
+count=$(count_of /records/log)
+echo "records $boot found $count and $(count_of /second/log)." > /dev/console
+[ $count = $(count_of /second/log) ] || add /second/log
+while rest 0.1; do
   count=$((count + 1))
   add /records/log; add /second/log
   echo "records $boot synced $count." > /dev/console

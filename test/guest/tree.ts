@@ -22,6 +22,7 @@ const hostPrograms = [
   '/sbin/blkid',
   '/bin/lsblk',
   '/sbin/mke2fs',
+  '/usr/bin/chattr',
 ];
 
 const files = join(import.meta.dirname, 'files');
@@ -80,7 +81,7 @@ export const buildRoot = async (kernel: Kernel, busybox: string, tree: string): 
   const modules = await copyModules(kernel, lateModules, (name) =>
     join(tree, 'lib/modules', kernel.version, `${name}.ko`),
   );
-  for (const name of ['rc', 'cloud', 'udhcpc', 'inittab', 'guest-agent'])
+  for (const name of ['rc', 'cloud', 'udhcpc', 'inittab', 'guest-agent', 'record-tools'])
     await place(name, join(tree, 'etc', name));
   await place('power-button', join(tree, 'etc/acpi/PWRF/00000080'));
   const texts = {

@@ -106,8 +106,10 @@ const isTidy = 'test ! -e /var/lib/shoal/upgrade && test ! -e /etc/systemd/syste
 /** Prints its number of writes, and the longest in centiseconds. It runs in the first boot only, and ends at a failed write. */
 const diskWriter = `#!/bin/sh
 now() { read up _ </proc/uptime; now=\${up%.*}\${up#*.}; }
+. /etc/record-tools
+open_logs /written
 count=0 longest=0
-while usleep 100000 && now && begun=$now && echo $now | dd of=/written conv=notrunc,fsync && now; do
+while rest 0.2 && now && begun=$now && echo $now >> /written && now; do
   [ $((now - begun)) -le $longest ] || longest=$((now - begun))
   count=$((count + 1))
   [ $((count % 10)) != 0 ] || echo "writer $count $longest." >/dev/console

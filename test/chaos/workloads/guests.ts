@@ -23,7 +23,7 @@ export const uploadImage = async ({ api }: Rig, format: string, bytes: Buffer): 
   return id;
 };
 
-export const openGuests = async (rig: Rig, { count = 1, recordMs = 250, networkId = '' } = {}) => {
+export const openGuests = async (rig: Rig, { count = 1, recordMs = 400, networkId = '' } = {}) => {
   const { api, town } = rig;
   const follow = (id: string) => {
     const records = openRecords();
@@ -47,7 +47,7 @@ export const openGuests = async (rig: Rig, { count = 1, recordMs = 250, networkI
   };
 
   const imageRef = await uploadImage(rig, 'qcow2', readFileSync(await guestImage()));
-  const script = recordWriter.replace(/while usleep \d+/, `${webServer}\nwhile usleep ${recordMs * 1_000}`);
+  const script = recordWriter.replace(/while rest [\d.]+/, `${webServer}\nwhile rest ${recordMs / 1_000}`);
   const all: ReturnType<typeof follow>[] = [];
   while (all.length < count) {
     const { id } = await api.create(servers, 'server', {
