@@ -1,4 +1,4 @@
-/** Boots the small guest from every form of its disk. */
+/** Boots the small guest from every disk format. `open-disk.test.ts` compares the bytes of every packaging. */
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
@@ -81,5 +81,5 @@ withQemu('a server on a qcow2 that is declared as raw fails and says why', async
   t.regex(await boot(t, ['raw', forms.qcow2[1]]), /declared as raw, but the data is qcow2/);
 });
 
-for (const [name, form] of Object.entries(forms))
-  withQemu(`the guest boots from ${name}`, async (t) => t.is(await boot(t, form), 'ready'));
+for (const name of ['raw', 'qcow2.xz', 'vmdk', 'ova', 'dynamic vhd', 'fixed vhd', 'vhdx', 'vdi'])
+  withQemu(`the guest boots from ${name}`, async (t) => t.is(await boot(t, forms[name]), 'ready'));
