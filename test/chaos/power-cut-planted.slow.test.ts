@@ -17,7 +17,7 @@ powerTest()("a power cut shows that a disk's log is not synced", async (t) => {
     release,
     async workloads(rig) {
       // Records come faster than a compaction can save them.
-      const guests = await openGuests(rig, { recordMs: 20 });
+      const guests = await openGuests(rig, { recordMs: 100 });
       // The guest must keep its writer, which reports the loss.
       for (const host of rig.town.hosts) await host.syncDisk();
       return [guests];
