@@ -10,7 +10,7 @@ for (const [title, contender, expected] of [
 ])
   test(`transactions: ${title}`, async (t) => {
     const commit = () => cells.amend('holder', { state: 'committed' });
-    const runtime = { clock: { monotonicMs: () => 0 }, timers: { sleep: commit } };
+    const runtime = { clock: { monotonicMs: () => 0, wallMs: () => 3 }, timers: { sleep: commit } };
     const cells = new Cells(runtime, fakeTables(), { name: 'store', tableNames: ['thing'] });
     const key = ['thing', 'p', 'k'];
     await cells.begin({ id: 'holder', startedAtMs: 2 }, [key]);

@@ -171,6 +171,7 @@ export const elsewhere: Readonly<Record<string, string>> = {
   'agent/ring/layout-spread.ts': 'targets "rpc layout.push" and "gossip layout"',
   'agent/ring/progress-totals.ts': 'target "rpc layout.totals"',
   'agent/ring/wish-book.ts': 'target "rpc layout.wish"',
+  'agent/store/checked-pages.ts': 'own store only, in which test/store/flips.test.ts flips bits',
   'agent/store/store-sum.ts': 'own store only, in which test/store/flips.test.ts flips bits',
   'agent/store/write-ahead-log.ts': 'target "segment of the log"',
   'agent/table/gc/register-ages.ts': 'own store only',
