@@ -19,6 +19,10 @@ export const costOf = (file: string): Cost => {
   return { cpuSeconds, wallSeconds };
 };
 
+/** For the order of a run. A slow file that was never measured may be the longest, so it starts first. */
+export const plannedCostOf = (file: string): Cost =>
+  isSlow(file) && !isRecorded(file) ? { cpuSeconds: 3_600, wallSeconds: 3_600 } : costOf(file);
+
 export const cpuBudgetSeconds = (file: string): number => (isSlow(file) ? 600 : 10);
 
 export const recordCost = ({ file, cpuSeconds, wallSeconds }: FileResult): void => {

@@ -4,7 +4,7 @@ import { availableParallelism } from 'node:os';
 import { relative } from 'node:path';
 import { InvalidArgumentError, Option, program } from 'commander';
 import { type FileResult, hasFailed, runBatch } from './batch.ts';
-import { costOf, isRecorded, isSlow, recordCost } from './costs.ts';
+import { isRecorded, isSlow, plannedCostOf, recordCost } from './costs.ts';
 import { hashOf, inputsOf, isShared, readTree } from './inputs.ts';
 import { leftToCi } from './left-to-ci.ts';
 import { makeMemoryFolder } from './memory-folder.ts';
@@ -89,7 +89,7 @@ const isVerbose = options.verbose || files.length === 1;
 const quickFolder = process.env.TMPDIR ?? makeMemoryFolder();
 const startMs = performance.now();
 
-await runInSlots(planBatches(due, costOf), options.serial ? 1 : options.concurrency, async (batch) => {
+await runInSlots(planBatches(due, plannedCostOf), options.serial ? 1 : options.concurrency, async (batch) => {
   const isSlowBatch = batch.files.some(isSlow);
   const run = runBatch(batch.files, {
     // Slow files name things that the whole machine shares, such as network namespaces, at random.

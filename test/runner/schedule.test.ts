@@ -1,7 +1,7 @@
 import { globSync } from 'node:fs';
 import { setImmediate } from 'node:timers/promises';
 import test from 'ava';
-import { costOf } from './costs.ts';
+import { costOf, plannedCostOf } from './costs.ts';
 import { planBatches, runInSlots, slotsPerCore } from './schedule.ts';
 
 const costs = {
@@ -36,6 +36,11 @@ test("a module's quick files share a process, the longest starts first, and no l
     'heavy',
     'heavy light',
   ]);
+});
+
+test('a slow file without a recorded cost starts before the longest that has one', (t) => {
+  const files = ['test/backup/there-and-back.slow.test.ts', 'test/new.slow.test.ts'];
+  t.deepEqual(planBatches(files, plannedCostOf)[0].files, [files[1]]);
 });
 
 test('a file that needs more slots than there are runs alone', async (t) => {
