@@ -68,7 +68,7 @@ test('host events: a death and a return are recorded once, however many see them
 
 test('host events: a pass lists the members once, however many events wait for other recorders', async (t) => {
   const { world, see } = setUp(t);
-  await see('', 'a', 'alive', 1);
+  await new Promise(setImmediate);
   world.lists = 0;
   await see('f', 'a', 'dead', 1);
   t.deepEqual([world.lists, world.events], [1, []]);

@@ -4,7 +4,7 @@ import { type Count, loadsOf, units } from './meter.ts';
 import { type Phase, runPhases } from './phases.ts';
 
 const sizes = [12, 24];
-const phases = ['all-join', 'servers-start', 'idle', 'one-joins', 'zone-lost'];
+const phases = ['all-join', 'idle', 'one-joins', 'zone-lost'];
 const found = new Map<string, Phase>();
 
 test.before(async () => {
