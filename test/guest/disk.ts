@@ -7,6 +7,13 @@ import { run } from './run.ts';
 export const mke2fs =
   'mke2fs -q -t ext4 -L shoal-root -O ^metadata_csum_seed,^orphan_file,^64bit -E lazy_itable_init=0 -m 0 -I 256';
 
+/**
+ * The kernel's timer check fails on an emulated CPU that has to wait for the host's. The rest trades hardening for a quarter of
+ * a boot's CPU time. With random addresses, QEMU translates a program again each time it starts.
+ */
+const emulationOptions =
+  'no_timer_check norandmaps mitigations=off cryptomgr.notests init_on_alloc=0 noreplace-smp';
+
 const sectorBytes = 512;
 /** The partition starts at 1 MiB; sector 0 is the boot record, GRUB's core gets the rest. */
 const gapSectors = 2047;
@@ -19,9 +26,8 @@ export const buildDisk = async (root: string, work: string, out: string): Promis
     early,
     [
       'set root=(hd0,msdos1)',
-      // The kernel's timer check fails on an emulated CPU that has to wait for the host's.
-      // `linux` in place of `linux16` would take 3 s longer on such a CPU.
-      'linux16 /boot/vmlinuz root=LABEL=shoal-root console=tty0 console=ttyS0 quiet edd=off no_timer_check',
+      // `linux` in place of `linux16` would take 3 s longer on an emulated CPU.
+      `linux16 /boot/vmlinuz root=LABEL=shoal-root console=tty0 console=ttyS0 quiet edd=off ${emulationOptions}`,
       'initrd16 /boot/initrd.gz',
       'boot',
       '',
