@@ -19,6 +19,12 @@ export const roomBytesMin = 64 * MiB;
 export const mapBytes = 16 * GiB;
 
 /**
+ * Entries of LMDB's lists of free pages that it takes into memory, and keeps there. lmdb-js checks them at each commit, in
+ * quadratic time: some 20 ms for these, and a second for its default of 50,000. Pages that it leaves unused wait for a trim.
+ */
+export const freeListLimits = { maxFreeSpaceToLoad: 6_000, maxFreeSpaceToRetain: 9_000 } as const;
+
+/**
  * Transactions that share one fsync at most. An fsync takes 0.3 to 5 ms and a small transaction 5 µs, so more in
  * one group would no longer save fsyncs but make everyone in it wait for the longest.
  */

@@ -26,7 +26,7 @@ import { allocatedBytes, cannotFit, type PageCounts, silenceCommitErrors } from 
 import { groupCommit } from './group-commit.ts';
 import { appliedKey, checkKey } from './key.ts';
 import type { KeyRange, KeyValue, KeyValueReader } from './key-value.ts';
-import { deletedBytesMax, fullDiskBytes, mapBytes, roomBytesMin } from './limits.ts';
+import { deletedBytesMax, freeListLimits, fullDiskBytes, mapBytes, roomBytesMin } from './limits.ts';
 import { type Difference, type HeldSnapshot, movingSnapshot } from './moving-snapshot.ts';
 import { openReadCache } from './read-cache.ts';
 import { storeFault } from './store-fault.ts';
@@ -288,6 +288,7 @@ export const openDatabase = (directory: string) => {
     makeFolderSync(directory);
     return open<Uint8Array, Uint8Array>({
       ...format,
+      ...freeListLimits,
       path: directory,
       overlappingSync: false,
       eventTurnBatching: false,
