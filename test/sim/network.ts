@@ -79,12 +79,12 @@ export const network = (world: World, weather: Weather, at: LinkWeather = () => 
         }
         world.after(delayMs(here), () => {
           // A cut takes what is under way as well.
-          if (cuts.get(link(from, to))) world.fault('cut message');
+          if (net.isCut(from, to)) world.fault('cut message');
           else hosts.get(to)?.(from, message);
         });
       }
     },
-    isCut: (from, to) => (cuts.get(link(from, to)) ?? 0) > 0,
+    isCut: (from, to) => cuts.size > 0 && (cuts.get(link(from, to)) ?? 0) > 0,
     cut(from, to) {
       const name = link(from, to);
       cuts.set(name, (cuts.get(name) ?? 0) + 1);

@@ -185,15 +185,13 @@ export const node = <P extends Program>(
       },
       wallMs: () => Math.floor(epochMs + world.nowMs() * wallRate + wrongByMs),
       after(delayMs, work) {
-        let cancelled = false;
+        // Most timers are cancelled long before they are due, and must not keep their requests in memory.
         world.after(
           delayMs / rate,
-          guard(() => {
-            if (!cancelled) work();
-          }),
+          guard(() => work?.()),
         );
         return () => {
-          cancelled = true;
+          work = undefined;
         };
       },
       send: (to, message) => {

@@ -1,8 +1,9 @@
 /** What whole agents share with the process that runs them. For one run it follows the seed, and uses no thread. */
-import { hash, KeyObject, verify } from 'node:crypto';
+import nodeCrypto, { hash, KeyObject } from 'node:crypto';
 import { getEventListeners } from 'node:events';
 import { syncBuiltinESMExports } from 'node:module';
 import zlib from 'node:zlib';
+import { LRUCache } from 'lru-cache';
 // The agent imports these on demand, which would be real I/O.
 import 'yaml';
 import '../../../agent/identity/federation/relying-party.ts';
@@ -18,6 +19,19 @@ const onThisThread =
     const done = rest.pop();
     Promise.try(zlib[`${name}Sync`], bytes, ...rest).then((result) => done(null, result), done);
   };
+
+const { verify } = nodeCrypto;
+
+/** Every host checks the same cards and changes of the roster. */
+const verifyingOnce = () => {
+  const signers = new LRUCache({ max: 10_000 });
+  return (algorithm, bytes, key, signature) => {
+    const signed = `${algorithm} ${hash('sha1', bytes)} ${Buffer.from(signature).toString('base64')}`;
+    if (signers.get(signed) !== key && !verify(algorithm, bytes, key, signature)) return false;
+    signers.set(signed, key);
+    return true;
+  };
+};
 
 /** What the libraries of OpenID Connect ask of Web Crypto's threads, for the modelled provider's Ed25519. */
 const webCrypto = {
@@ -55,6 +69,7 @@ export const takeProcess = async (seed: number): Promise<Disposable> => {
     for (const name of onThreads) Object.defineProperty(zlib, name, { value: by(name) });
     syncBuiltinESMExports();
   };
+  nodeCrypto.verify = verifyingOnce();
   replace(onThisThread);
   Object.assign(crypto.subtle, webCrypto);
   // The metrics of an agent that is killed would count every later answer of this process.
@@ -63,6 +78,7 @@ export const takeProcess = async (seed: number): Promise<Disposable> => {
   return {
     [Symbol.dispose]() {
       releaseSignals();
+      nodeCrypto.verify = verify;
       replace((name) => real[name]);
       for (const name of Object.keys(webCrypto)) delete crypto.subtle[name];
       delete answers.subscribe;
