@@ -3,11 +3,13 @@
  * was recorded, and only the host whose compare-and-set changes it writes the event. The next few hosts by id try, so
  * it does not matter which of them are down.
  */
+
 import { hasCode, ShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
 import { secondMs } from '../../proto/units.ts';
 import { drawUuid } from '../base/uuid.ts';
 import type { Journal } from '../journal/port.ts';
+import { derived, predecessorsOf } from '../membership/derived.ts';
 import type { Formats } from '../membership/formats.ts';
 import type { Member, Members } from '../membership/port.ts';
 import { witnessMethod } from '../membership/port-probes.ts';
@@ -63,14 +65,9 @@ const follows = (
 
 /** The hosts whose events this one records: those before it by id, back to the third that is up. */
 const subjectsOf = (members: Members): HostId[] => {
-  const ids = members
-    .list()
-    .map(({ hostId }) => hostId)
-    .sort();
-  const own = ids.indexOf(members.self);
   const subjects: HostId[] = [];
   let upCount = 0;
-  for (const hostId of [...ids.slice(own + 1), ...ids.slice(0, own)].reverse()) {
+  for (const { hostId } of predecessorsOf(members)) {
     subjects.push(hostId);
     if (members.isReachable(hostId) && ++upCount === recordersMax) break;
   }
@@ -81,6 +78,7 @@ export const startHostEvents = (parts: EventParts): Pick<Reconciler, 'stop'> => 
   const { runtime, rpc, members, journal } = parts;
   const { clock } = runtime;
   const register = parts.tables.registers<Recorded>({ name: 'host-liveness', wide: 6 });
+  const ownSubjects = derived(members, () => subjectsOf(members));
   const startedMs = clock.monotonicMs();
   /** By host: its last death or return, after the one before it if that is not recorded yet. */
   const queues = new Map<HostId, Pending[]>();
@@ -168,7 +166,7 @@ export const startHostEvents = (parts: EventParts): Pick<Reconciler, 'stop'> => 
 
   const reconcile = async (signal: AbortSignal): Promise<void> => {
     if (!parts.isReady()) return;
-    const subjects = new Set(subjectsOf(members));
+    const subjects = new Set(ownSubjects());
     const own = [...queues].filter(([hostId]) => subjects.has(hostId));
     // What fails stays queued. One host without a quorum must not hold up the events of the others.
     await Promise.allSettled(own.map(([hostId, queue]) => recordAll(hostId, queue, signal)));

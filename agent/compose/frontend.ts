@@ -103,7 +103,7 @@ export const openFrontends = async (
   core.closing('certificates', reconciler.stop);
   core.addHealthCheck(certificates.findings);
   const serveAcme = openAcme(core, certificates.refresh);
-  const hosts = recentHosts(core.members, runtime.clock);
+  const hosts = recentHosts(core.members);
   const forS3 = settings.track(({ trustedProxies, allowHttp, requestsPerProject }) => ({
     trustedProxies,
     allowHttp,

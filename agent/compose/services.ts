@@ -128,7 +128,7 @@ export const openServices = async (core: Core): Promise<Services> => {
   const objects = openObjects(
     {
       ...{ runtime, tables, content, journal, http, sealSecret: keyring.dataKeys },
-      members: { ...members, ...recentHosts(members, runtime.clock) },
+      members: { ...members, ...recentHosts(members) },
       formats,
       domainOf: identity.domainOf,
       standingOf: identity.standingOf,

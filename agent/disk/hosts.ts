@@ -1,5 +1,7 @@
 /** Where logs go: to reachable hosts of the newest layout, in different zones where possible. */
+
 import type { HostId } from '../../proto/ids.ts';
+import { derived } from '../membership/derived.ts';
 import { firstAble } from '../membership/duty.ts';
 import type { Members } from '../membership/port.ts';
 import { areChunkDisksFull } from '../membership/storage-room.ts';
@@ -37,10 +39,16 @@ export const openHosts = ({
   ring.onChange(() => {
     ringChanges += 1;
   });
+  const layoutOf = (): string => `${ring.newest} ${ringChanges}`;
+  const basisOf = (): string =>
+    [
+      layoutOf(),
+      ...members.list().map(({ hostId }) => `${hostId} ${members.isReachable(hostId)} ${zoneOf(hostId)}`),
+    ].join();
   return {
     self,
     isLeaving,
-    areFull: () => areChunkDisksFull(members),
+    areFull: derived(members, () => areChunkDisksFull(members)),
     all: () => roster.list().map(({ hostId }) => hostId),
     isReachable: (host) => host === self || members.isReachable(host),
     isRemoved: (host) => !roster.has(host),
@@ -57,12 +65,7 @@ export const openHosts = ({
         quorum: set?.quorum ?? 1,
       };
     },
-    placementBasis: () =>
-      [
-        ring.newest,
-        ringChanges,
-        ...members.list().map(({ hostId }) => `${hostId} ${members.isReachable(hostId)} ${zoneOf(hostId)}`),
-      ].join(),
+    placementBasis: derived(members, basisOf, layoutOf),
     leads: (key) =>
       firstAble(
         members,

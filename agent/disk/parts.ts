@@ -33,7 +33,7 @@ export interface Hosts {
 
 /** As the agent sees them. */
 export interface AgentHosts extends Hosts {
-  /** While this stays the same, so does the placement of every disk. */
+  /** While this stays the same, so do the placement of every disk, and which hosts are reachable or leaving. */
   placementBasis(): string;
 }
 

@@ -20,7 +20,7 @@ import { openCoreRuntime } from './core-runtime.ts';
 import { isBelievable, isReachableState } from './fact.ts';
 import { levelHas } from './features.ts';
 import { openFitnessBook } from './fitness.ts';
-import { accusationGossipHostsMax, farewellMs } from './limits.ts';
+import { accusationGossipHostsMax, farewellMs, walkPeriodMs } from './limits.ts';
 import { memberStore } from './member-store.ts';
 import type { MembersSettings, MembersWorld, OwnMembers, Rostered } from './own-members.ts';
 import type { Member } from './port.ts';
@@ -49,6 +49,13 @@ export const openMembers = async (world: MembersWorld, settings: MembersSettings
 
   let neighbours: readonly HostId[] | undefined;
 
+  let revision = 0;
+  let revisedAtMs = 0;
+  const revise = (): void => {
+    revision += 1;
+    revisedAtMs = runtime.clock.monotonicMs();
+  };
+
   const core = swim({
     self,
     settings: settings.swim ?? lanSettings,
@@ -60,7 +67,10 @@ export const openMembers = async (world: MembersWorld, settings: MembersSettings
     runtime,
     self,
     hostCount: () => names.size,
-    publish: (fitness) => gossip.publish('members', { facts: [], fitness }),
+    publish(fitness) {
+      revise();
+      gossip.publish('members', { facts: [], fitness });
+    },
   });
 
   const describe = (fact: MemberFact): Member => {
@@ -104,6 +114,7 @@ export const openMembers = async (world: MembersWorld, settings: MembersSettings
   });
 
   const tell = (member: Member | undefined): void => {
+    revise();
     if (member) for (const listener of listeners) listener(member);
   };
 
@@ -216,6 +227,7 @@ export const openMembers = async (world: MembersWorld, settings: MembersSettings
       if (news.fitness) {
         fitnesses.hear(from, news.fitness);
         described.delete(from);
+        revise();
       }
       if (news.bulletin) bulletin.hear(news.bulletin);
       core.learn(believed(from, parseFacts(news.facts)), coreRuntime, from);
@@ -237,6 +249,7 @@ export const openMembers = async (world: MembersWorld, settings: MembersSettings
     }
     names = new Map(members.map((member) => [member.hostId, member]));
     described.clear();
+    revise();
   };
   for (const record of store.cards())
     if (roster.has(record.host as HostId)) cards.load(record);
@@ -250,6 +263,10 @@ export const openMembers = async (world: MembersWorld, settings: MembersSettings
     list,
     get,
     isReachable,
+    revision() {
+      if (runtime.clock.monotonicMs() - revisedAtMs >= walkPeriodMs(names.size)) revise();
+      return revision;
+    },
     onChange(listener) {
       listeners.add(listener);
       return () => listeners.delete(listener);

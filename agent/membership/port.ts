@@ -111,6 +111,8 @@ export interface Members {
   isReachable(hostId: HostId): boolean;
   /** Called after each change of a state or card (not for vitals or fitness). Returns its own cancellation. */
   onChange(listener: (member: Member) => void): () => void;
+  /** For `derived.ts`. Rises at once when a state, a card, a fitness or the roster changes, and within `walkPeriodMs` for anything else. */
+  revision?(): number;
   /** For `duty.ts`. */
   setPasses(duty: string, passes: number): void;
   /** For `bulletin.ts`. */

@@ -4,8 +4,8 @@
  */
 import { ShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
-import { GiB, MiB, secondMs } from '../../proto/units.ts';
-import type { Clock } from '../runtime/ports.ts';
+import { GiB, MiB } from '../../proto/units.ts';
+import { derived } from './derived.ts';
 import type { Member, Members } from './port.ts';
 
 /** A host reaches a mark when its free space falls below this share of its storage, or below the bytes on a small disk. */
@@ -78,16 +78,7 @@ export const requireRecordRoom = (members: Hosts, what = 'store this change'): v
 };
 
 /** For paths that ask on every request: listing 200 hosts costs as much as a small upload. */
-export const recentHosts = (members: Hosts, clock: Pick<Clock, 'monotonicMs'>): Hosts => {
-  let seen = { atMs: -Infinity, hosts: members.list() };
-  return {
-    list() {
-      const atMs = clock.monotonicMs();
-      if (atMs - seen.atMs > secondMs / 4) seen = { atMs, hosts: members.list() };
-      return seen.hosts;
-    },
-  };
-};
+export const recentHosts = (members: Members): Hosts => ({ list: derived(members, () => members.list()) });
 
 /** `what` follows "Cannot". Throws DISK_FULL. */
 export const requireRoom = (members: Hosts, what: string): void => {

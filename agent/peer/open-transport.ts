@@ -60,7 +60,7 @@ export interface Transport {
   readonly knock: BulkNode['knock'];
   readonly storage: {
     readonly own: StorageListener | undefined;
-    readonly routes: Pick<StorageRoutes, 'addressOf' | 'status'>;
+    readonly routes: Pick<StorageRoutes, 'addressOf' | 'status' | 'onChange'>;
   };
   readonly connections: Pick<Connections, 'connected' | 'onConnect' | 'isGone'>;
   /** The hosts that this one stays connected to. Undefined if the cluster is small enough to connect to all. */

@@ -3,8 +3,10 @@
  * while something is on its way, and slowly while all is as it should be: hosts that wait for their time to join or to
  * be given up, versions that settle and votes that are missing make the difference.
  */
+
 import type { HostId } from '../../proto/ids.ts';
 import type { Layout } from '../../proto/message/layout.ts';
+import { walkPeriodMs } from '../membership/limits.ts';
 import type { Log, Runtime } from '../runtime/ports.ts';
 import { heldByAll, retireOld } from './layout-history.ts';
 import type { layoutKeeper } from './layout-keeper.ts';
@@ -58,7 +60,8 @@ export const pulse = (world: PulseWorld, settings: { readonly tickMs: number }) 
   };
 
   const arm = (): void => {
-    const atMs = clock.monotonicMs() + (isQuiet() ? Math.max(quietTickMs, settings.tickMs) : settings.tickMs);
+    const quietMs = isQuiet() ? Math.max(quietTickMs, walkPeriodMs(world.hostCount())) : 0;
+    const atMs = clock.monotonicMs() + Math.max(quietMs, settings.tickMs);
     if (!isStarted || atMs >= nextMs) return;
     cancel();
     nextMs = atMs;

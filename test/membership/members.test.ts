@@ -1,4 +1,5 @@
 import test from 'ava';
+import { derived } from '../../agent/membership/derived.ts';
 import { type OwnMembers, openMembers } from '../../agent/membership/members.ts';
 import type { MemberCard, Vitals } from '../../agent/membership/port.ts';
 import { loopbackSettings, type SwimSettings } from '../../agent/membership/settings.ts';
@@ -320,4 +321,45 @@ test('members: among more than eight hosts a death spreads without gossipsub', a
   );
   const states = network.published.flatMap(({ facts }) => facts.map(({ state }) => state));
   t.deepEqual(new Set(states), new Set(['alive']));
+});
+
+test('members: a derived value follows the roster, states and fitness at once', async (t) => {
+  using town = village(200);
+  const [a, b] = [await town.start(town.hosts[0]), await town.start(town.hosts[1])];
+  const describe = () => a.list().map(({ state, fitness }) => [state, fitness?.isUnfit]);
+  const kept = derived(a, describe);
+  const follows = (what, isDone) =>
+    until(what, () => {
+      t.deepEqual(kept(), describe(), what);
+      return isDone();
+    });
+  await follows('a start', () => a.get(b.self).card);
+  town.roster.add(hostId(200));
+  await follows('a join', () => true);
+  a.setUnfit(true);
+  await follows('its own sickness', () => true);
+  b.setUnfit(true);
+  await follows('the sickness of another', () => a.get(b.self).fitness);
+  town.kill(b);
+  await follows('a death', () => !a.isReachable(b.self));
+});
+
+test('members: among 200 hosts, a derived value is made once in 5 s, and then has the new load', async (t) => {
+  using town = village(200);
+  const a = await town.start(town.hosts[0]);
+  const { timers } = town.network.runtime();
+  let [walks, key] = [0, 0];
+  const kept = derived(
+    a,
+    () => [++walks, a.get(a.self).vitals?.machines],
+    () => key,
+  );
+  kept();
+  a.setVitals(vitalsOf({ machines: 7 }));
+  await timers.sleep(4_000);
+  t.deepEqual(kept(), [1, undefined]);
+  await timers.sleep(1_000);
+  t.deepEqual(kept(), [2, 7]);
+  key++;
+  t.deepEqual(kept(), [3, 7]);
 });

@@ -3,7 +3,9 @@
  * one is well placed. It then needs no host that is down, and gets all its copies at once. Among such ids it prefers one that
  * this host owns, because a read from another host takes three times the CPU.
  */
+
 import type { ChunkId, HostId } from '../../../proto/ids.ts';
+import { derived } from '../../membership/derived.ts';
 import type { Members } from '../../membership/port.ts';
 import { fullerHosts } from '../../membership/storage-room.ts';
 import { partitionOf } from '../../ring/partition.ts';
@@ -66,13 +68,15 @@ export const openPlacement = (ring: Ring, members: Members): SingleChunks['place
     return { splits: ring.splits, avoided, ...preferredOf(ring, avoided, members.self, fuller) };
   };
   let cached: { readonly state: string; readonly placement: ChunkPlacement } | undefined;
-  return () => {
+  const layoutOf = (): string => `${ring.oldest} ${ring.newest} ${ring.partitionCount}`;
+  const current = (): ChunkPlacement => {
     const up = members.list().flatMap(({ hostId }) => (isUp(members, hostId) ? hostId : []));
     const fuller = fullerHosts(members);
-    const state = [ring.oldest, ring.newest, ring.partitionCount, ...up, '', ...fuller].join();
+    const state = [layoutOf(), ...up, '', ...fuller].join();
     if (cached?.state !== state) cached = { state, placement: place(fuller) };
     return cached.placement;
   };
+  return derived(members, current, layoutOf);
 };
 
 /**

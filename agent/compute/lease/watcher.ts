@@ -2,7 +2,9 @@
  * Watches the leases of this host's neighbours, and revokes one that has not been renewed. Safety rests only on the
  * time waited and on compare-and-set. Gossip chooses who watches, and makes a watcher wait longer.
  */
+import type { HostId } from '../../../proto/ids.ts';
 import { minuteMs, secondMs } from '../../../proto/units.ts';
+import { derived, predecessorsOf } from '../../membership/derived.ts';
 import type { Member, Members } from '../../membership/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import { type Reconciler, startReconciler } from '../../runtime/reconciler.ts';
@@ -11,6 +13,8 @@ import { expiryOf, type Lease, type Leases } from './lease.ts';
 const watchPeriodMs = secondMs;
 /** A host that gossip hears from is probably just overloaded. */
 const aliveExpiryMs = minuteMs;
+/** Its lease is read in every third round. Reads in each would be half the load of the hosts that store leases. */
+const aliveRestMs = 2.5 * watchPeriodMs;
 /** The second watcher acts only if the first does not. */
 const secondWatcherDelayMs = 10 * secondMs;
 /** While the watcher itself is stalled, the holder may be too. A longer gap between two reads counts as this. */
@@ -51,11 +55,9 @@ const isDown = (member: Member | undefined): boolean => member?.state === 'dead'
 
 /** Each host is watched by the next two that are up, in the order of their ids. Maps it to this host's delay. */
 const neighboursOf = (members: Members): Map<string, number> => {
-  const ring = members.list().toSorted((a, b) => (a.hostId < b.hostId ? -1 : 1));
-  const own = ring.findIndex(({ hostId }) => hostId === members.self);
   const delays = new Map<string, number>();
   let upBetween = 0;
-  for (const member of [...ring.slice(own + 1), ...ring.slice(0, own)].reverse()) {
+  for (const member of predecessorsOf(members)) {
     if (!isUp(member) || (upBetween === 0 && member.vitals?.machines))
       delays.set(member.hostId, upBetween * secondWatcherDelayMs);
     if (isUp(member) && ++upBetween === 2) break;
@@ -70,6 +72,7 @@ export const startLeaseWatcher = <Stranded>(parts: WatcherParts<Stranded>): Reco
   const log = runtime.log.with({ part: 'lease watcher' });
   const nowMs = (): number => runtime.clock.monotonicMs();
   const watches = new Map<string, Watch>();
+  const neighbours = derived(members, () => neighboursOf(members));
   const checking = new Set<string>();
   const removed = { hosts: [] as readonly string[], nextMs: 0 };
 
@@ -89,8 +92,9 @@ export const startLeaseWatcher = <Stranded>(parts: WatcherParts<Stranded>): Reco
   };
 
   const check = async (hostId: string, delayMs: number): Promise<void> => {
-    const memberNow = (): Member | undefined => members.list().find((member) => member.hostId === hostId);
+    const memberNow = (): Member | undefined => members.get(hostId as HostId);
     const known = watches.get(hostId);
+    if (known && isUp(memberNow()) && nowMs() < known.readAtMs + aliveRestMs) return;
     if (known?.rest) {
       const member = memberNow();
       if (!isDown(member) || member?.incarnation !== known.rest.incarnation) known.rest = undefined;
@@ -140,7 +144,7 @@ export const startLeaseWatcher = <Stranded>(parts: WatcherParts<Stranded>): Reco
 
   const reconcile = async (): Promise<void> => {
     if (!parts.isEnabled()) return;
-    const delays = neighboursOf(members);
+    const delays = new Map(neighbours());
     for (const hostId of removed.hosts) delays.set(hostId, 0);
     for (const hostId of watches.keys()) if (!delays.has(hostId)) watches.delete(hostId);
     for (const [hostId, delayMs] of delays) {

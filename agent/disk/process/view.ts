@@ -1,4 +1,5 @@
 /** What a disk process knows of the cluster. Its agent pushes each change, and it keeps the last while the agent is away. */
+import { isDeepStrictEqual } from 'node:util';
 import type { HostId } from '../../../proto/ids.ts';
 import type { ChunkPlacement } from '../../chunk/port.ts';
 import type { AgentHosts, Hosts } from '../parts.ts';
@@ -18,6 +19,7 @@ export interface View {
   readonly details: unknown;
 }
 
+type HostStates = Pick<View, 'roster' | 'unreachable' | 'leaving'>;
 type ViewOf = (diskIds: readonly string[], rest: Pick<View, 'chunkPlacement' | 'details'>) => View;
 
 /**
@@ -33,18 +35,24 @@ export const openViews = (hosts: AgentHosts): ViewOf => {
     last = { basis, diskIds, placements: diskIds.map((id) => [id, known.get(id) ?? hosts.placement(id)]) };
     return last.placements;
   };
-  return (diskIds, rest) => {
+  let seen: { readonly basis: string; readonly states: HostStates } | undefined;
+  const statesOf = (): HostStates => {
+    // Never an old one: a host that the view lacks counts as removed, and its copies as lost.
     const roster = hosts.all().filter((host) => !hosts.isRemoved(host));
-    return {
-      self: hosts.self,
-      roster,
-      unreachable: roster.filter((host) => !hosts.isReachable(host)),
-      leaving: roster.filter(hosts.isLeaving),
-      areFull: hosts.areFull(),
-      placements: placementsOf(diskIds),
-      ...rest,
-    };
+    const basis = hosts.placementBasis();
+    if (seen?.basis !== basis || !isDeepStrictEqual(seen.states.roster, roster)) {
+      const unreachable = roster.filter((host) => !hosts.isReachable(host));
+      seen = { basis, states: { roster, unreachable, leaving: roster.filter(hosts.isLeaving) } };
+    }
+    return seen.states;
   };
+  return (diskIds, rest) => ({
+    self: hosts.self,
+    ...statesOf(),
+    areFull: hosts.areFull(),
+    placements: placementsOf(diskIds),
+    ...rest,
+  });
 };
 
 /** Without a placement no log can be started, rather than one with too few copies. */

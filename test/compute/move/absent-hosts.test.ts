@@ -12,7 +12,7 @@ test('lease watcher: an absent host without servers is seldom read, and fails ov
   const rescue = Promise.withResolvers();
   const watcher = startLeaseWatcher({
     runtime: { clock, timers, log: fakeLog() },
-    members: { self: 'a', list: () => [{ hostId: 'a', state: 'alive' }, absent] },
+    members: { self: 'a', list: () => [{ hostId: 'a', state: 'alive' }, absent], get: () => absent },
     leases: {
       async get() {
         scene.reads++;

@@ -12,7 +12,7 @@ test('lease watcher: leases are read while the list of removed hosts is slow', a
   ];
   const watcher = startLeaseWatcher({
     runtime: hurriedRuntime(100),
-    members: { self: 'a', list: () => hosts },
+    members: { self: 'a', list: () => hosts, get: () => hosts[1] },
     leases: { get: async () => ({ ...noLease, renewals: ++calls.reads }) },
     isEnabled: () => true,
     removedHosts: () => new Promise(() => calls.lists++),

@@ -46,7 +46,7 @@ const watch = (durationMs = 15 * secondMs) => {
   ];
   startLeaseWatcher({
     ...scene,
-    members: { self: 'a', list },
+    members: { self: 'a', list, get: (id) => list().find(({ hostId }) => hostId === id) },
     isEnabled: () => true,
     removedHosts: async () => [],
     strandedOn: async () => ['server'],
@@ -92,6 +92,18 @@ for (const [what, durationMs, state, seconds, isUnfit] of [
     t.true(scene.lease.isRevoked);
     t.deepEqual(scene.rescues, [1]);
   });
+
+test('lease watcher: it reads every 3 s while the host is up, and every second once it is suspected', async (t) => {
+  const scene = Object.assign(watch(), { state: 'alive' });
+  await scene.pass(0.5);
+  let reads = 0;
+  scene.before = () => reads++;
+  await scene.pass(9);
+  t.is(reads, 3);
+  scene.state = 'suspect';
+  await scene.pass(5);
+  t.is(reads, 8);
+});
 
 test('lease watcher: a renewal starts the wait again, from when it was read', async (t) => {
   const scene = watch();

@@ -225,7 +225,9 @@ export const simTransport = (host: Host, box: Box, parts: TransportParts, settin
       );
       return Boolean(other?.ports.peer && !isLost && (until === 'connect' || !other.isStalled));
     },
-    storage: { routes: { addressOf: () => undefined, status: () => ({ count: 0, broken: [] }) } },
+    storage: {
+      routes: { addressOf: () => undefined, onChange() {}, status: () => ({ count: 0, broken: [] }) },
+    },
     connections: {
       connected: () => others().filter(isConnected),
       onConnect: (listener) => void listeners.push(listener),
