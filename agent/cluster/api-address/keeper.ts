@@ -199,9 +199,11 @@ export const startAddressKeeper = (parts: KeeperParts): AddressKeeper => {
     const leftMs =
       failure || seen.lease?.holder === self ? 0 : renewals.restMs(`${address} ${seen.lease?.holder}`);
     if (leftMs === 0) return 0;
-    const lan = lanIfFit(address);
+    const lan = parts.findLan(address);
     const place = othersAlive().filter(({ hostId }) => hostId < self).length;
-    if (lan && (place < limits.watchersMax || isStandby(lan))) return 0;
+    const isInFront = typeof lan !== 'string' && (place < limits.watchersMax || isStandby(lan));
+    // Last, because readiness walks all partitions.
+    if (isInFront && lanIfFit(address)) return 0;
     // A later start of the wait for the expiry is always safe.
     seen.atMs = nowMs();
     return leftMs;

@@ -58,20 +58,28 @@ export const openViews = (hosts: AgentHosts): ViewOf => {
 /** Without a placement no log can be started, rather than one with too few copies. */
 const nowhere = { others: [], copies: 1, quorum: 2 };
 
+const indexOf = (view: View) => ({
+  view,
+  roster: new Set(view.roster),
+  unreachable: new Set(view.unreachable),
+  placements: new Map(view.placements),
+});
+
 export const hostsOf = (view: () => View): Hosts => {
-  const isRemoved = (host: HostId): boolean => !view().roster.includes(host);
-  let indexed: { readonly view: View; readonly placements: Map<string, Placement> } | undefined;
+  let indexed = indexOf(view());
+  const index = (): typeof indexed => {
+    if (indexed.view !== view()) indexed = indexOf(view());
+    return indexed;
+  };
+  const isRemoved = (host: HostId): boolean => !index().roster.has(host);
   return {
     self: view().self,
     isRemoved,
     areFull: () => view().areFull,
     all: () => view().roster,
-    isReachable: (host) => !isRemoved(host) && !view().unreachable.includes(host),
+    isReachable: (host) => !isRemoved(host) && !index().unreachable.has(host),
     isLeaving: (host) => isRemoved(host) || view().leaving.includes(host),
-    placement(diskId) {
-      if (indexed?.view !== view()) indexed = { view: view(), placements: new Map(view().placements) };
-      return indexed.placements.get(diskId) ?? nowhere;
-    },
+    placement: (diskId) => index().placements.get(diskId) ?? nowhere,
     // Periodic work on other hosts' disks is the agent's.
     leads: () => false,
   };
