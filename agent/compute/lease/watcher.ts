@@ -13,8 +13,6 @@ import { expiryOf, type Lease, type Leases } from './lease.ts';
 const watchPeriodMs = secondMs;
 /** A host that gossip hears from is probably just overloaded. */
 const aliveExpiryMs = minuteMs;
-/** Its lease is read in every third round. Reads in each would be half the load of the hosts that store leases. */
-const aliveRestMs = 2.5 * watchPeriodMs;
 /** The second watcher acts only if the first does not. */
 const secondWatcherDelayMs = 10 * secondMs;
 /** While the watcher itself is stalled, the holder may be too. A longer gap between two reads counts as this. */
@@ -94,7 +92,6 @@ export const startLeaseWatcher = <Stranded>(parts: WatcherParts<Stranded>): Reco
   const check = async (hostId: string, delayMs: number): Promise<void> => {
     const memberNow = (): Member | undefined => members.get(hostId as HostId);
     const known = watches.get(hostId);
-    if (known && isUp(memberNow()) && nowMs() < known.readAtMs + aliveRestMs) return;
     if (known?.rest) {
       const member = memberNow();
       if (!isDown(member) || member?.incarnation !== known.rest.incarnation) known.rest = undefined;

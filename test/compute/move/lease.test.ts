@@ -93,18 +93,6 @@ for (const [what, durationMs, state, seconds, isUnfit] of [
     t.deepEqual(scene.rescues, [1]);
   });
 
-test('lease watcher: it reads every 3 s while the host is up, and every second once it is suspected', async (t) => {
-  const scene = Object.assign(watch(), { state: 'alive' });
-  await scene.pass(0.5);
-  let reads = 0;
-  scene.before = () => reads++;
-  await scene.pass(9);
-  t.is(reads, 3);
-  scene.state = 'suspect';
-  await scene.pass(5);
-  t.is(reads, 8);
-});
-
 test('lease watcher: a renewal starts the wait again, from when it was read', async (t) => {
   const scene = watch();
   await scene.pass(15);
