@@ -1,9 +1,11 @@
 /** A cluster on this machine for a bench, and clients of Swift and S3 of one of its hosts. */
+
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { parseEnv } from 'node:util';
 import { Pool } from 'undici';
+import { minuteMs } from '../../proto/units.ts';
 import { startCloud as startDevCluster } from '../e2e/cloud.ts';
 import { cpuSecondsOf, residentBytesOf } from './cluster.ts';
 import { type S3Key, signS3 } from './s3-sign.ts';
@@ -88,7 +90,7 @@ export const startCloud = async (hosts = 3): Promise<Cloud> => {
   const cluster = await startDevCluster(hosts);
   const data = cluster.directory;
   try {
-    const { token, storageUrl: account } = await cluster.token('shoal');
+    let { token, storageUrl: account } = await cluster.token('shoal');
     const { origin, pathname } = new URL(account);
     const pool = new Pool(origin, { connections: 64, pipelining: 1 });
     const env = parseEnv(await readFile(join(data, 's3.env'), 'utf8'));
@@ -96,10 +98,16 @@ export const startCloud = async (hosts = 3): Promise<Cloud> => {
     const s3Pool = new Pool(s3.origin, { connections: 64, pipelining: 1 });
     const key = { access: env.AWS_ACCESS_KEY_ID ?? '', secret: env.AWS_SECRET_ACCESS_KEY ?? '' };
     const pids = (await cluster.hosts()).map(({ pid }) => pid);
+    // A token lasts an hour, and some benchmarks take longer.
+    const renewal = setInterval(async () => {
+      ({ token } = await cluster.token('shoal'));
+    }, 15 * minuteMs);
     return {
       data,
       url: account,
-      token,
+      get token() {
+        return token;
+      },
       memoryMiB: () => memoryMiBOf(pids[0] ?? 0),
       residentBytes: () => residentBytesOf(pids[0] ?? 0),
       usage: () => usageOf(pids),
@@ -124,6 +132,7 @@ export const startCloud = async (hosts = 3): Promise<Cloud> => {
       },
       shoal: cluster.shoalOk,
       async [Symbol.asyncDispose]() {
+        clearInterval(renewal);
         await Promise.all([pool.destroy(), s3Pool.destroy()]);
         await cluster.stop();
       },
