@@ -27,10 +27,14 @@ export const versionOf = (address: string): 4 | 6 => (address.includes(':') ? 6 
 export const asCidr = (address: string): string =>
   address.includes('/') ? address : `${address}/${versionOf(address) === 4 ? 32 : 128}`;
 
-export const prefixLengthOf = (cidr: string): number => ipaddr.parseCIDR(cidr)[1];
+/** The library's own choice tries IPv6 first, which costs an exception for each IPv4 network. */
+const parseCidr = (cidr: string): ReturnType<typeof ipaddr.parseCIDR> =>
+  (versionOf(cidr) === 4 ? ipaddr.IPv4 : ipaddr.IPv6).parseCIDR(cidr);
+
+export const prefixLengthOf = (cidr: string): number => parseCidr(cidr)[1];
 
 export const contains = (cidr: string, address: string): boolean =>
-  versionOf(cidr) === versionOf(address) && ipaddr.parse(address).match(ipaddr.parseCIDR(cidr));
+  versionOf(cidr) === versionOf(address) && ipaddr.parse(address).match(parseCidr(cidr));
 
 /** The modified EUI-64 address (RFC 4291, appendix A). */
 export const linkLocalOf = (macAddress: string): string => {
