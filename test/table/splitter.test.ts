@@ -1,6 +1,8 @@
 /** The steps of a range split, on a single owner. */
+
 import test from 'ava';
 import { fixedFormats } from '../../agent/membership/formats.ts';
+import { countWrites } from '../../agent/store/count-writes.ts';
 import { memoryKeyValue } from '../../agent/store/memory-key-value.ts';
 import {
   copyBodyBytesPerRow,
@@ -35,7 +37,7 @@ const settings = { splitRows: 2, closeRowsMax: copyRowsFew, lookMs: 10 };
 
 /** Range `p` has the rows a, b and c. */
 const openHost = async (t) => {
-  const keyValue = memoryKeyValue();
+  const keyValue = countWrites(memoryKeyValue());
   const ring = testRing(self, layouts([{ version: 1, hosts: [self] }]), 1);
   const findPlace = placeFinder(ring);
   const ranges = openRangeIndex({ keyValue, findPlace, formats: fixedFormats(9) }, settings);
@@ -265,6 +267,36 @@ test('split watch: it splits a long range, drops the old rows, and then rests', 
   world.ranges.prune = async () => looks++;
   await passLooks(splitLooksSpared);
   t.true(looks <= 1);
+});
+
+test('split watch: old rows are dropped while another split is under way', async (t) => {
+  const { steps, watch, put, keysOf } = await openHost(t);
+  const { split } = steps;
+  const held = Promise.withResolvers();
+  t.teardown(held.resolve);
+  steps.split = () => held.promise;
+  watch.start();
+  await passLooks(2);
+  for (const key of 'ab') await put('thing', 'q', key);
+  await split('thing', 'q', 'b', signal);
+  await passLooks(5);
+  t.deepEqual(keysOf('q'), []);
+});
+
+test('split watch: a long child is split while its parent is still being dropped', async (t) => {
+  const { world, steps, watch, put, keysOf } = await openHost(t);
+  await steps.split('thing', 'p', 'b', signal);
+  const held = Promise.withResolvers();
+  t.teardown(held.resolve);
+  const { transact } = world.keyValue;
+  world.keyValue.transact = (work) => held.promise.then(() => transact(work));
+  watch.start();
+  await passLooks(2);
+  world.keyValue.transact = transact;
+  await put('thing', children[1], 'd');
+  await passLooks(5);
+  t.deepEqual(keysOf('p'), ['a', 'b', 'c']);
+  t.deepEqual(keysOf('p\x004'), ['c', 'd']);
 });
 
 test('split watch: it finishes a split whose host stopped after the range had closed', async (t) => {

@@ -7,6 +7,8 @@
  *
  * Every owner has that index, so what one host leaves undone is seen by the next that looks. While nothing is written, and
  * nothing of this was left to do for anybody, most looks are spared.
+ *
+ * Splits and drops have a loop each. A range that waited for its parent's drop would be larger than the parent by then.
  */
 import { isTransient } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
@@ -52,6 +54,9 @@ interface SplitWatchWorld {
   readonly log: Log;
 }
 
+/** Resolves with whether no host has such work to do on the range. */
+type Look = (record: GroupRecord) => Promise<boolean>;
+
 export const splitWatch = (world: SplitWatchWorld, settings: SplitSettings = {}) => {
   const { keyValue, findPlace, splitter, timers, log } = world;
   const splitRows = settings.splitRows ?? rangeRowsMax;
@@ -59,9 +64,11 @@ export const splitWatch = (world: SplitWatchWorld, settings: SplitSettings = {})
   const { signal } = stopping;
   let loops: readonly Reconciler[] = [];
 
-  const drop = async (family: string, rangeKey: string): Promise<boolean> => {
+  const drop: Look = async ({ table: found, partitionKey: rangeKey }) => {
+    if (!isFenceTable(found) || fenceOf(keyValue, findPlace, findPlace(found, rangeKey)) !== 'gone')
+      return true;
     let isCalm = true;
-    for (const table of world.families.get(family) ?? []) {
+    for (const table of world.families.get(familyOf(found)) ?? []) {
       const place = findPlace(table, rangeKey);
       if (!keyValue.get(groupKey(place.partition, place.group))) continue;
       isCalm = false;
@@ -71,13 +78,11 @@ export const splitWatch = (world: SplitWatchWorld, settings: SplitSettings = {})
     return isCalm;
   };
 
-  /** Resolves with whether no host has anything to do about the range. */
-  const look = async (record: GroupRecord): Promise<boolean> => {
+  const split: Look = async (record) => {
     const { table, partitionKey } = record;
     const family = familyOf(table);
     const place = findPlace(table, partitionKey);
     const fence = fenceOf(keyValue, findPlace, place);
-    if (isFenceTable(table) && fence === 'gone') return drop(family, partitionKey);
     if (fence === 'gone') return true;
     const isLong = !isFenceTable(table) && isTooLarge(record, splitRows);
     if (fence !== 'closed' && !isLong) return true;
@@ -93,28 +98,30 @@ export const splitWatch = (world: SplitWatchWorld, settings: SplitSettings = {})
     return false;
   };
 
-  let from: Uint8Array | undefined;
-  /** Whether this pass found nothing to do, the count of writes when it began, and the looks left out since it ended. */
-  let [isCalm, writes, spared] = [false, 0, 0];
-  const reconcile = async (): Promise<void> => {
-    if (!from) {
-      if (isCalm && keyValue.writes === writes && spared++ < splitLooksSpared) return;
-      [isCalm, writes, spared] = [world.families.size > 0, keyValue.writes, 0];
-    }
-    const { entries, next } = listRanges(keyValue, { from });
-    for (const { record } of entries) {
-      if (!record || !world.families.has(familyOf(record.table))) continue;
-      const isDone = await look(record).catch((thrown: unknown) => {
-        if (signal.aborted) return false;
-        if (isTransient(thrown, { also: ['DISK_FULL'] }))
-          log.debug('a range is split later', { error: thrown });
-        else log.error('cannot split a range', { error: thrown });
-        return false;
-      });
-      isCalm &&= isDone;
-    }
-    from = next;
-    await world.ranges.prune(entries);
+  const passesOf = (look: Look): (() => Promise<void>) => {
+    let from: Uint8Array | undefined;
+    /** Whether this pass found nothing to do, the count of writes when it began, and the looks left out since it ended. */
+    let [isCalm, writes, spared] = [false, 0, 0];
+    return async () => {
+      if (!from) {
+        if (isCalm && keyValue.writes === writes && spared++ < splitLooksSpared) return;
+        [isCalm, writes, spared] = [world.families.size > 0, keyValue.writes, 0];
+      }
+      const { entries, next } = listRanges(keyValue, { from });
+      for (const { record } of entries) {
+        if (!record || !world.families.has(familyOf(record.table))) continue;
+        const isDone = await look(record).catch((thrown: unknown) => {
+          if (signal.aborted) return false;
+          if (isTransient(thrown, { also: ['DISK_FULL'] }))
+            log.debug('a range is split later', { error: thrown });
+          else log.error('cannot split a range', { error: thrown });
+          return false;
+        });
+        isCalm &&= isDone;
+      }
+      from = next;
+      if (look === split) await world.ranges.prune(entries);
+    };
   };
   const fill = async (): Promise<number | undefined> =>
     (await world.ranges.fill()) ? rangeFillPauseMs : undefined;
@@ -127,7 +134,8 @@ export const splitWatch = (world: SplitWatchWorld, settings: SplitSettings = {})
           { runtime: world, reconcile: fill },
           { name: 'range index', periodMs: rangeFillRetryMs },
         ),
-        startReconciler({ runtime: world, reconcile }, { name: 'range splits', periodMs }),
+        startReconciler({ runtime: world, reconcile: passesOf(split) }, { name: 'range splits', periodMs }),
+        startReconciler({ runtime: world, reconcile: passesOf(drop) }, { name: 'range drops', periodMs }),
       ];
     },
     async stop(): Promise<void> {
