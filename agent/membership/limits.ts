@@ -58,5 +58,5 @@ export const lateAckMs = 250;
 /** An ack that is too late for its probe still shows how overloaded the hosts are. */
 export const pingTimeoutMs = 15 * secondMs;
 
-/** How often idle work may walk over all hosts. Up to 200 hosts, that costs the same in a second whatever their number. */
+/** How often idle work may walk over all hosts. The period grows with the cluster, so the cost stays flat up to 200 hosts. */
 export const walkPeriodMs = (hostCount: number): number => Math.min(25 * hostCount, 5 * secondMs);

@@ -8,7 +8,7 @@ import { cpuMs } from '../cpu-time.ts';
 
 const keyOf = (index: number) => Buffer.from(String(index).padStart(6, '0'));
 
-test('a commit of a large value costs no more beside 24,000 scattered free pages than beside 6,000', (t) => {
+test('four times the scattered free pages make a commit less than four times as costly', (t) => {
   const directory = mkdtempSync(join(tmpdir(), 'shoal-free-'));
   const database = openDatabase(directory);
   t.teardown(() => closeDatabase(database).then(() => rmSync(directory, { recursive: true })));

@@ -37,7 +37,7 @@ export const openViews = (hosts: AgentHosts): ViewOf => {
   };
   let seen: { readonly basis: string; readonly states: HostStates } | undefined;
   const statesOf = (): HostStates => {
-    // Never an old one: a host that the view lacks counts as removed, and its copies as lost.
+    // The roster is never cached: a host that the view lacks counts as removed, and its copies as lost.
     const roster = hosts.all().filter((host) => !hosts.isRemoved(host));
     const basis = hosts.placementBasis();
     if (seen?.basis !== basis || !isDeepStrictEqual(seen.states.roster, roster)) {
