@@ -5,7 +5,7 @@ import { type Reconciler, startReconciler } from '../runtime/reconciler.ts';
 
 /** The pause after a trim, as a multiple of its time. */
 const pauseFactor = 10;
-const pauseMs = { min: minuteMs, max: 30 * minuteMs };
+const pauseMs = { min: minuteMs, max: 10 * minuteMs };
 
 export const startStoreTrim = (
   runtime: Runtime,
