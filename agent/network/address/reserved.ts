@@ -1,11 +1,12 @@
 /**
  * The addresses that a physical network's ports must leave alone: those of the hosts, and of the gateways in their routes.
  * They are looked up at each claim and not stored with a subnet, so they follow hosts that join or change.
+ * A host has an address before it publishes it, so no transaction can exclude a clash. Health reports those that remain.
  */
 import type { HostId } from '../../../proto/ids.ts';
 import type { NetworkHost } from '../../fabric/spec/topology.ts';
 import { networks } from '../model/collections.ts';
-import { listHosts } from '../model/hosts.ts';
+import { recentHosts } from '../model/hosts.ts';
 import { isServicePort } from '../model/port-kinds.ts';
 import type { PortRecord } from '../records.ts';
 import type { Reader } from '../store/port.ts';
@@ -29,7 +30,7 @@ export const reservedBy = (hosts: readonly NetworkHost[]): ReservedAddress[] =>
 
 /** A tunnelled network never meets the hosts' own, and may use any numbers. */
 const hostsBeside = async (reader: Reader, networkId: string): Promise<readonly NetworkHost[]> =>
-  (await networks.require(reader, networkId)).segment.type === 'vxlan' ? [] : listHosts(reader);
+  (await networks.require(reader, networkId)).segment.type === 'vxlan' ? [] : recentHosts(reader);
 
 export const reservedOn = async (reader: Reader, networkId: string): Promise<ReservedAddress[]> =>
   reservedBy(await hostsBeside(reader, networkId));

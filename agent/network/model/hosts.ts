@@ -7,6 +7,15 @@ const keyOf = (hostId: HostId): Key => ['host', 'all', hostId];
 
 export const listHosts = (reader: Reader): Promise<NetworkHost[]> => reader.list('host', 'all');
 
+/** What `withHostList` adds to a transaction. */
+export interface HostsCopy {
+  recentHosts?(): Promise<readonly NetworkHost[]>;
+}
+
+/** May be some seconds old, and is not checked at the commit. Its cost does not grow with the hosts. */
+export const recentHosts = (reader: Reader & HostsCopy): Promise<readonly NetworkHost[]> =>
+  reader.recentHosts?.() ?? listHosts(reader);
+
 export const digestHosts = (store: Store): Promise<string | undefined> => store.digest('host', 'all');
 
 export const getHost = (reader: Reader, hostId: HostId): Promise<NetworkHost | undefined> =>

@@ -1,4 +1,4 @@
-/** This host's copy of all hosts' records, for reads outside transactions. While none changes, its cost does not depend on their number. */
+/** This host's copy of all hosts' records, for reads outside transactions and for `recentHosts`. While none changes, its cost does not depend on their number. */
 import type { HostId } from '../../../proto/ids.ts';
 import { secondMs } from '../../../proto/units.ts';
 import { coalesce } from '../../base/coalesce.ts';
@@ -6,7 +6,7 @@ import { serial } from '../../base/serial.ts';
 import type { NetworkHost, TopologySource } from '../../fabric/spec/topology.ts';
 import { watchRecord } from '../../membership/bulletin.ts';
 import type { Members } from '../../membership/port.ts';
-import { digestHosts, getHost, listHosts } from '../model/hosts.ts';
+import { digestHosts, getHost, type HostsCopy, listHosts } from '../model/hosts.ts';
 import type { Reader, Store } from '../store/port.ts';
 
 /** The copy is at most this old, if an announcement was lost. */
@@ -60,15 +60,19 @@ export const withHostList = (
     return copy;
   };
   const shared = coalesce<void, Hosts>(() => turns.run(read));
+  const readOnce = (): Required<HostsCopy> => {
+    let hosts: Promise<Hosts> | undefined;
+    return { recentHosts: () => (hosts ??= shared()) };
+  };
   return {
     ...store,
+    transact: (queue, work) => store.transact(queue, (tx) => work(Object.assign(tx, readOnce()))),
     reader() {
       const reader = store.reader();
-      let hosts: Promise<Hosts> | undefined;
+      const { recentHosts } = readOnce();
       const list: Reader['list'] = async <Value>(table: string, partitionKey: string) => {
         if (table !== 'host') return reader.list<Value>(table, partitionKey);
-        hosts ??= shared();
-        return [...(await hosts)] as Value[];
+        return [...(await recentHosts())] as Value[];
       };
       return { ...reader, list };
     },

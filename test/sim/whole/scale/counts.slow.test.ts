@@ -1,10 +1,10 @@
 /** A term that grows with the square of the hosts doubles a host's count from 12 hosts to 24. `npm run bench -- scale` names it. */
 import test from 'ava';
-import { type Count, loadsOf, units } from './meter.ts';
+import { type Count, loadsOf, sumOf, units } from './meter.ts';
 import { type Phase, runPhases } from './phases.ts';
 
 const sizes = [12, 24];
-const phases = ['all-join', 'idle', 'one-joins', 'zone-lost'];
+const phases = ['all-join', 'servers-start', 'idle', 'one-joins', 'rollout', 'zone-lost'];
 const found = new Map<string, Phase>();
 
 test.before(async () => {
@@ -24,10 +24,12 @@ const growthOf = (name: string, who: 'mean' | 'busiest', unit: keyof Count, kind
   });
   return large / small;
 };
-const below = (t, growth: number, limit: number, what: unknown): void =>
-  void t.true(growth < limit, `${what}: ${growth}`);
+const below = (t, growth: number, limit: number, what: unknown): void => {
+  t.log(`${what}: ${growth.toFixed(2)}`);
+  t.true(growth < limit, `${what}: ${growth}`);
+};
 
-for (const name of ['idle', 'one-joins', 'zone-lost'])
+for (const name of ['idle', 'one-joins', 'rollout', 'zone-lost'])
   test(`scale: in the phase ${name}, a host of 24 does about as much as one of 12`, (t) => {
     for (const unit of units) {
       below(t, growthOf(name, 'mean', unit), 1.25, unit);
@@ -57,4 +59,13 @@ test('scale: gossip and the progress of a layout cost a host no more among twice
 
 test('scale: when all join, the first host lists the hosts no more often for each of twice as many', (t) => {
   below(t, growthOf('all-join', 'mean', 'rows', /^range .*network\.host/), 1.5, 'rows of hosts');
+});
+
+test('scale: a host lists the hosts for its first server, but not for each address that it takes', (t) => {
+  for (const size of sizes) {
+    const { hosts } = found.get(`servers-start ${size}`);
+    const { rows } = sumOf(hosts.flatMap((counts) => counts.get('range wide:network.host all') ?? []));
+    // Both ends count a row, and three owners answer.
+    below(t, rows / (2 * 3 * size * size), 1.5, `listings for each of ${size} hosts`);
+  }
 });
