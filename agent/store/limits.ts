@@ -51,6 +51,8 @@ export const holeBytesMin = 16 * KiB;
 /** What a trim punches while commits wait: some 20 ms. */
 export const holeBytesMax = 32 * MiB;
 export const holesPerSliceMax = 64;
+/** One at a time, each hole would hold the commits up for a turn of the busy event loop. */
+export const holesInFlightMax = 16;
 export const trimPauseMs = 5;
 
 /** A check of the store moves its snapshot after so many commits, whose freed pages wait for that. A move costs some ten reads. */

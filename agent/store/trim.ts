@@ -12,8 +12,16 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { trim } from 'fs-native-extensions';
 import { ShoalError } from '../../proto/error.ts';
+import { mapLimit } from '../base/map-limit.ts';
 import { allocatedBytes, type PageCounts } from './full-disk.ts';
-import { holeBytesMax, holeBytesMin, holesPerSliceMax, trimBytesMin, trimPauseMs } from './limits.ts';
+import {
+  holeBytesMax,
+  holeBytesMin,
+  holesInFlightMax,
+  holesPerSliceMax,
+  trimBytesMin,
+  trimPauseMs,
+} from './limits.ts';
 import { type Commit, lastCommits, type UsedPages, usedPages } from './used-pages.ts';
 
 export interface TrimParts {
@@ -99,7 +107,9 @@ const punchUnused = async (
       await add(await commits());
       if (!commitsRead(parts).every((transaction) => known.has(transaction))) return undefined;
       const planned = planSlice(used, from, pageBytes);
-      for (const [first, count] of planned.holes) await trim(file.fd, first * pageBytes, count * pageBytes);
+      await mapLimit(planned.holes, holesInFlightMax, ([first, count]) =>
+        trim(file.fd, first * pageBytes, count * pageBytes),
+      );
       return planned;
     });
     if (!slice) return undefined;
