@@ -63,7 +63,8 @@ export const runInGuest = async (driver: Hypervisor, id: string, command: string
   let text = '';
   for await (const bytes of serial) {
     text += bytes;
-    const output = /BEGIN(.*)END/s.exec(text)?.[1];
+    // The guest's start-up goes on in the background, and reports to the same console.
+    const output = /BEGIN(.*)END/s.exec(text.replace(/shoal-guest: [^\n]*\n/g, ''))?.[1];
     if (output !== undefined) return output.replaceAll('\r', '').trim();
   }
   throw new Error(`The console closed after: ${text}`);
