@@ -224,7 +224,11 @@ export const fakeHypervisor = (
       const { machine } = defined(id);
       if (machine.isSuspended) Object.assign(machine, { power: 'paused', isSuspended: false });
     },
-    diagnose: async () => ({ uptimeSeconds: 1, residentMiB: 1, cpuSeconds: [1], disks: [] }),
+    async diagnose(id) {
+      if (defined(id).machine.power === 'stopped')
+        throw new ShoalError('CONFLICT', `Machine ${id} is not running`);
+      return { uptimeSeconds: 1, residentMiB: 1, cpuSeconds: [1], disks: [] };
+    },
     interrupt: async (id) => fake.onStep?.('interrupt', id),
     describe: async (id) => defined(id).definition,
     async defineTwin(definition, epoch) {
