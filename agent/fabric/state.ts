@@ -4,6 +4,7 @@
  */
 
 import { join } from 'node:path';
+import { hasCode } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
 import { decodeCheckedJson, encodeCheckedJson } from '../base/checked-json.ts';
 import { type Files, systemFiles } from '../base/files.ts';
@@ -52,7 +53,7 @@ export const forgetBalancers = (state: FabricState, self: HostId): void => {
   }
 };
 
-/** `save` writes only after a change, and must not be called twice at once. */
+/** `save` writes only after a change or over a damaged file, and must not be called twice at once. */
 export const openState = async (
   log: Log,
   directory: string,
@@ -60,16 +61,18 @@ export const openState = async (
 ): Promise<{ readonly state: FabricState; save(): Promise<void> }> => {
   const file = join(directory, 'network.json');
   let state = emptyState();
+  let isDamaged = false;
   try {
     const stored = await files.read(file);
     if (stored) state = { ...state, ...(decodeCheckedJson(stored) as Partial<FabricState>) };
   } catch (error) {
+    isDamaged = hasCode(error, 'DAMAGED');
     log.warn('cannot read the network state; hard-reboot the servers of this host to plug them again', {
       file,
       error,
     });
   }
-  let saved = encodeCheckedJson(state);
+  let saved = isDamaged ? undefined : encodeCheckedJson(state);
   return {
     state,
     async save() {

@@ -116,3 +116,16 @@ test("small files: config.json is the operator's, so a flipped bit is refused by
     else t.true(Object.keys(intact).filter((name) => read[name] !== intact[name]).length <= 1);
   }
 });
+
+test('network.json: an empty state replaces a damaged file, but not one that could not be read', async (t) => {
+  const writesAfter = async (read) => {
+    let writes = 0;
+    const { save } = await openState(log, '/data', { read, write: async () => void writes++ });
+    await save();
+    await save();
+    return writes;
+  };
+  t.is(await writesAfter(async () => Buffer.from('{"plugs":')), 1);
+  t.is(await writesAfter(() => Promise.reject(new Error('EMFILE'))), 0);
+  t.is(await writesAfter(async () => undefined), 0);
+});
