@@ -10,7 +10,7 @@ export const testsElsewhere: Readonly<Record<string, readonly string[]>> = {
   cluster: ['e2e/alerts', 'e2e/projects', 'e2e/rotate-keys', 'e2e/upkeep'],
   compose: ['e2e/every-host', 'install/manual-recovery'],
   compute: ['e2e/first-server', 'e2e/guest-agent', 'automation/', 'kubernetes/cluster-api'],
-  disk: ['e2e/two-hosts-down', 'e2e/waiting-disk', 'volume/'],
+  disk: ['sim/whole/two-hosts-down', 'e2e/waiting-disk', 'volume/'],
   fabric: ['network/', 'balancer/', 'e2e/load-balancer'],
   flow: ['e2e/projects'],
   http: ['e2e/bounds', 'e2e/tls'],
@@ -27,7 +27,7 @@ export const testsElsewhere: Readonly<Record<string, readonly string[]>> = {
   ring: ['e2e/partitions', 'e2e/removal'],
   runtime: ['e2e/every-host'],
   store: ['chaos/', 'e2e/full-cluster'],
-  table: ['e2e/lists-apart', 'e2e/two-hosts-down'],
+  table: ['e2e/lists-apart', 'sim/whole/two-hosts-down'],
   volume: ['kubernetes/cinder-csi'],
 };
 

@@ -1,4 +1,4 @@
-/** Seven whole agents, two of them down. No request is repeated: each has to succeed. */
+/** Seven whole agents, two of them down. No request is repeated: each has to succeed. In the scenario `outage` they stay away. */
 import test from 'ava';
 import { runSeed } from '../scenario.ts';
 import { runCloud } from './cloud.ts';
