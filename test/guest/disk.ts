@@ -8,11 +8,11 @@ export const mke2fs =
   'mke2fs -q -t ext4 -L shoal-root -O ^metadata_csum_seed,^orphan_file,^64bit -E lazy_itable_init=0 -m 0 -I 256';
 
 /**
- * The kernel's timer check fails on an emulated CPU that has to wait for the host's. The rest trades hardening for a quarter of
- * a boot's CPU time. With random addresses, QEMU translates a program again each time it starts.
+ * The kernel's timer check fails on an emulated CPU that has to wait for the host's. The rest trades hardening for CPU time.
+ * With random addresses, QEMU translates a program again each time it starts. With `erms`, memory is copied byte by byte.
  */
-const emulationOptions =
-  'no_timer_check norandmaps mitigations=off cryptomgr.notests init_on_alloc=0 noreplace-smp';
+export const emulationOptions =
+  'no_timer_check norandmaps nokaslr no5lvl mitigations=off cryptomgr.notests init_on_alloc=0 noreplace-smp clearcpuid=erms,smap,pku';
 
 const sectorBytes = 512;
 /** The partition starts at 1 MiB; sector 0 is the boot record, GRUB's core gets the rest. */

@@ -6,11 +6,13 @@
  *   secure-guest: Secure boot enabled
  *   secure-guest: sealed SECRET.           or   secure-guest: unsealed SECRET.
  */
+
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { mkdir, mkdtemp, readdir, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { cache } from '../guest/cache.ts';
+import { emulationOptions } from '../guest/disk.ts';
 import { kernelPackage, unpacked } from '../guest/packages.ts';
 import { run } from '../guest/run.ts';
 import { lacking } from '../skip.ts';
@@ -34,7 +36,7 @@ else secret=$(cat /proc/sys/kernel/random/uuid); seal $secret && echo "secure-gu
 PS1='secure # ' exec sh
 `;
 
-const grubConfig = `linux /vmlinuz console=ttyS0 quiet
+const grubConfig = `linux /vmlinuz console=ttyS0 quiet ${emulationOptions}
 initrd /initrd
 boot
 `;
@@ -58,6 +60,7 @@ qemu-img convert -O qcow2 -c -o compression_type=zstd disk image`;
 export const secureGuestImage = async (loader: 'signed' | 'unsigned' = 'signed') => {
   const recipe = createHash('sha256')
     .update(readFileSync(import.meta.filename))
+    .update(emulationOptions)
     .digest('hex')
     .slice(0, 16);
   const image = join(cache, `${recipe}-${loader}.qcow2`);

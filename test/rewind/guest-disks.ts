@@ -3,6 +3,7 @@ import { cp, mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { mustRun } from '../backup/served-volume.ts';
 import { cache } from '../guest/cache.ts';
+import { emulationOptions } from '../guest/disk.ts';
 import { findKernel } from '../guest/kernel.ts';
 import { kernelPackage, unpacked } from '../guest/packages.ts';
 
@@ -54,6 +55,7 @@ export const writeGuestDisks = async (folder, dataSerial, large) => {
   `;
   await writeFile(join(folder, 'script'), script.replaceAll(' ; ', '\n'));
   await mustRun('guestfish', ['-f', join(folder, 'script')], {
+    LIBGUESTFS_APPEND: emulationOptions,
     LIBGUESTFS_BACKEND_SETTINGS: 'force_tcg',
     LIBGUESTFS_CACHEDIR: folder,
   });

@@ -35,7 +35,7 @@ skipIf(test, qemuMissing())(
     await shoalOk('volume', 'attach', 'data', 'web', '--wait');
 
     const seen = new Set();
-    const logOf = (name) => sleep(1000).then(() => shoalOk('server', 'console-log', name));
+    const logOf = (name) => sleep(2000).then(() => shoalOk('server', 'console-log', name));
     const nextBoot = async (name = 'web') => {
       const [, boot, first, second] = await until('a boot', async () =>
         [...(await logOf(name)).matchAll(/records (\S{36}) found (\d+) and (\d+)\./g)].find(
