@@ -24,6 +24,12 @@ const stopMsMax = 15_000;
 /** The source tree of this checkout. */
 export const current = resolve(import.meta.dirname, '../..');
 
+/** What is cached for a temporary tree is deleted with it. */
+const envOf = (tree: string) => ({
+  ...agentEnv(),
+  ...(tree !== current && { XDG_CACHE_HOME: join(tree, '.cache') }),
+});
+
 export interface Place {
   readonly address: string;
   readonly port: number;
@@ -77,16 +83,16 @@ export const makeHost = async (settings: HostSettings, ended = (_host, _how: str
   let [isPaused, isEndAsked, isPowered] = [false, false, false];
   let [isDiskHung, isDiskFailing] = [false, false];
 
-  /** This tree's code runs with the CLI's flags, so that the agent's memory bounds are tested too. */
-  const node = (tree: string, ...words: string[]): [string, string[]] => {
-    const [first, ...rest] = [...prefix, process.execPath, ...(tree === current ? agentFlags : [])];
+  /** With the CLI's flags, the agent's memory bounds are tested too, and an old release starts in half the time. */
+  const node = (...words: string[]): [string, string[]] => {
+    const [first, ...rest] = [...prefix, process.execPath, ...agentFlags];
     return [first, [...rest, ...words]];
   };
   const main = (tree: string, ...words: string[]) =>
-    node(tree, join(tree, 'agent/main.ts'), ...words, '--data', dataDir);
+    node(join(tree, 'agent/main.ts'), ...words, '--data', dataDir);
   const command = (tree: string, ...words: string[]) =>
     run(...main(tree, ...words), {
-      env: agentEnv(),
+      env: envOf(tree),
       timeout: settings.commandMs ?? 60_000,
       killSignal: 'SIGKILL',
     });
@@ -153,11 +159,11 @@ export const makeHost = async (settings: HostSettings, ended = (_host, _how: str
     launch(tree = host.release): void {
       if (child || !canStart) return;
       const log = openSync(logFile, 'a');
-      child = spawn(...(program ? node(current, program, dataDir) : main(tree, 'run')), {
+      child = spawn(...(program ? node(program, dataDir) : main(tree, 'run')), {
         stdio: program ? ['ignore', 'inherit', 'inherit', 'ipc'] : ['ignore', log, log],
         // In a session of its own, as under systemd. The scheduler shares a busy machine out by session.
         detached: Boolean(disk),
-        env: agentEnv(),
+        env: envOf(tree),
       });
       closeSync(log);
       [isEndAsked, isPowered] = [false, true];

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { waitFor } from './agents.ts';
 import { call } from './api.ts';
 
-const pauseMs = 200;
+const pauseMs = 400;
 
 export const startLoad = (t, hosts, admin, tenant, resources) => {
   const serving = new Set(hosts);

@@ -61,6 +61,9 @@ const releases = [
   },
 ];
 
+/** The others were current only between two releases, so no host goes back to them. */
+const releasedFormats = [1, 4, 9, 10];
+
 const uploadImage = async (host, token, bytes) => {
   const image = { name: 'guest', disk_format: 'qcow2', container_format: 'bare' };
   const { id } = await call(host, token, 'POST', '/image/v2/images', image);
@@ -152,8 +155,10 @@ const upgrade = async (t, { format, commit, refusal }) => {
 
   t.log('While one host is old, the format stays and a host can go back');
   await install(first, current);
-  await install(first, old);
-  await install(first, current);
+  if (releasedFormats.includes(format)) {
+    await install(first, old);
+    await install(first, current);
+  }
   await install(second, current);
   await healthSays(/host-3 is not upgraded yet/);
   await checkAllHosts();
