@@ -2,7 +2,7 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { copyCurrent } from '../upgrade/agents.ts';
-import { powerTest, runCuts } from './power-test.ts';
+import { lightWork, powerTest, runCuts } from './power-test.ts';
 import { openGuests } from './workloads/guests.ts';
 
 const sync = 'dataSync(fd)';
@@ -15,6 +15,7 @@ powerTest()("a power cut shows that a disk's log is not synced", async (t) => {
   writeFileSync(file, source.replace(sync, 'Promise.resolve()'));
   const { violations, directory } = await runCuts(t, ['power cut of all'], {
     release,
+    work: lightWork,
     async workloads(rig) {
       // Records come faster than a compaction can save them.
       const guests = await openGuests(rig, { recordMs: 100 });

@@ -1,5 +1,5 @@
 import { checkOutOldRelease, lacksHistory } from '../upgrade/agents.ts';
-import { powerTest, survivesCuts } from './power-test.ts';
+import { lightWork, powerTest, survivesCuts } from './power-test.ts';
 import { openGuests } from './workloads/guests.ts';
 import { openResources } from './workloads/resources.ts';
 
@@ -9,6 +9,7 @@ const commit = '46e5382';
 powerTest(lacksHistory(commit))('a power cut at each step of a rolling upgrade loses nothing', (t) =>
   survivesCuts(t, Array(3).fill('power cut of all, during an upgrade'), {
     release: checkOutOldRelease(t, commit),
+    work: lightWork,
     workloads: async (rig) => [await openGuests(rig), await openResources(rig, 700)],
   }),
 );

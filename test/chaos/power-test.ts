@@ -9,6 +9,10 @@ import { type ChaosOptions, runChaos } from './run.ts';
 const missing = (await namespacesMissing()) || loopDisksMissing() || lacking('qemu-system-x86', 'qemu-utils');
 export const powerTest = (obstacle?: string | false) => skipIf(test.serial, missing || obstacle);
 
+const work = { workers: 2, pauseMs: 120, bytesMax: 600 * MiB, policy: 'ec-2-1' };
+/** Fewer objects, for a test of another workload. Each cut still waits for new ones. */
+export const lightWork = { ...work, pauseMs: 300 };
+
 export const runCuts = (t, faults: string[], options: Partial<ChaosOptions>) => {
   t.timeout(20 * minuteMs);
   return runChaos({
@@ -16,7 +20,7 @@ export const runCuts = (t, faults: string[], options: Partial<ChaosOptions>) => 
     seed: 51_203,
     seconds: 0,
     fileSystems: ['ext4', 'xfs'],
-    work: { workers: 2, pauseMs: 120, bytesMax: 600 * MiB, policy: 'ec-2-1' },
+    work,
     nemesis: { plan: 'power', faults, holdMs: [500, 2_000], restMs: [0, 2_000] },
     say: (line) => t.log(line),
     ...options,

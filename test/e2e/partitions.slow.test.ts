@@ -3,6 +3,7 @@ import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
 import { KiB, minuteMs } from '../../proto/units.ts';
 import { lacking, skipIf } from '../skip.ts';
@@ -79,10 +80,10 @@ skipIf(test, lacking('qemu-utils'))(
       if (at % 5 === 0 && expect(`DELETE ${path}`, await send('DELETE', path), 204)) objects.set(path, null);
       await check(clients[at % clients.length], path);
     };
-    const load = (isOver) =>
+    const load = (isOver, pauseMs = 0) =>
       Promise.all(
         clients.map(async (send) => {
-          while (!isOver()) await step(send);
+          while (!isOver()) await step(send).then(() => sleep(pauseMs));
         }),
       );
 
@@ -94,7 +95,7 @@ skipIf(test, lacking('qemu-utils'))(
 
     const until = async (what, holds) => {
       let isOver = false;
-      const running = load(() => isOver);
+      const running = load(() => isOver, 200);
       await eventually(what, patienceMs, holds).finally(() => {
         isOver = true;
         return running;

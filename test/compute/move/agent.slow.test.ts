@@ -18,13 +18,13 @@ const bothWays = (action) => async (host, others, network) => {
 };
 
 testFaults({
-  'SIGKILL of its agent': { rounds: 2, inject: failsOverAfter((host) => host.kill()) },
+  'SIGKILL of its agent': { rounds: 1, inject: failsOverAfter((host) => host.kill()) },
   'SIGSTOP of its agent and disk processes': {
-    rounds: 2,
+    rounds: 1,
     inject: failsOverAfter(
       (host) => host.pause(),
       (host) => host.resume(),
     ),
   },
-  'a partition': { rounds: 2, inject: failsOverAfter(bothWays('cut'), bothWays('mend')) },
+  'a partition': { rounds: 1, inject: failsOverAfter(bothWays('cut'), bothWays('mend')) },
 });

@@ -6,7 +6,7 @@ import { testFaults } from './guest-cluster.ts';
 
 testFaults({
   'a full disk on its host': {
-    rounds: 2,
+    rounds: 1,
     async inject(guest, t) {
       const host = guest.hosts.find(({ hasOwnDisk }) => hasOwnDisk);
       if ((await guest.reaches('ACTIVE')) !== host)

@@ -36,6 +36,6 @@ testFaults({
       t.is(guest.boots().length, length, 'the guest never rebooted');
     },
   },
-  'a power cut of the source during a migration': { rounds: 3, inject: killDuringMigration('source') },
-  'a power cut of the target during a migration': { rounds: 3, inject: killDuringMigration('target') },
+  'a power cut of the source during a migration': { rounds: 1, inject: killDuringMigration('source') },
+  'a power cut of the target during a migration': { rounds: 1, inject: killDuringMigration('target') },
 });

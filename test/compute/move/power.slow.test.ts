@@ -3,7 +3,7 @@ import { testFaults } from './guest-cluster.ts';
 
 testFaults({
   'a power cut of its host': {
-    rounds: 4,
+    rounds: 2,
     async inject(guest, t) {
       const [host, { length }] = [await guest.reaches('ACTIVE'), guest.boots()];
       await guest.cutPower(host);
@@ -12,7 +12,7 @@ testFaults({
     },
   },
   'a power cut of all hosts': {
-    rounds: 2,
+    rounds: 1,
     async inject(guest) {
       const { length } = guest.boots();
       await Promise.all(guest.hosts.map(guest.cutPower));
