@@ -11,8 +11,8 @@ export interface Batch {
 export const slotsPerCore = 2;
 /** A file's load is an average. The cores stay busy through its quiet phases only if they are a little overbooked. */
 const overbooking = 1.2;
-/** Bounds the number of clusters that run at once, and with it their memory. */
-const slowSlotsMin = 0.8;
+/** Bounds the clusters that run at once. A recorded cost also lacks the processes that end with their PID namespace. */
+const slowSlotsMin = 1;
 /** A longer batch would still run when all others have ended. */
 const batchSecondsMax = 120;
 
