@@ -142,7 +142,7 @@ scenario('during the overlap, clients and a disk in use go on, with a host down'
   ]);
   await volume.io('write -P 3 16M 80M', 'flush', 'read -P 1 0 8M');
   await volume.stop();
-  const named = ['-rlaF', '-D', 'skip', `"${before.projectId}/1`, hosts[0].dataDir];
+  const named = ['-rlaF', '-D', 'skip', `${before.projectId}/1/`, hosts[0].dataDir];
   t.not((await run('grep', named)).out, '', 'packs or log segments name the new data key');
   await putObject('new');
   cpSync(join(hosts[0].dataDir, 'ca.pem'), file('both-ca.pem'));
