@@ -67,7 +67,7 @@ test("members are under their security groups, and see an address of their host'
   await spreads(a, one.at, ['b']);
   const own = (await sourcePorts()).find(({ hostId }) => hostId === a.host.id).fixedIps[0].address;
   const hex = Buffer.from(own.split('.').map(Number)).toString('hex');
-  t.regex(await a.call(one.at), new RegExp(`${hex.slice(0, 4)}:${hex.slice(4)}`));
+  t.regex(await a.sh(`echo | socat -t20 - TCP:${one.at}`), new RegExp(`${hex.slice(0, 4)}:${hex.slice(4)}`));
   const { id, security_group_id, direction, remote_ip_prefix } = b.rules[0];
   await lab.api.call('DELETE', `/security-group-rules/${id}`);
   await soon('the member is closed', async () => (await namesAt(a, one.at, 1, 1)).length === 0);
