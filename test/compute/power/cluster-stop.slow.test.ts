@@ -14,6 +14,11 @@ import { skipIf } from '../../skip.ts';
 import { until } from '../../until.ts';
 import { obstacle, openCluster, textOf } from '../move/guest-cluster.ts';
 
+// Each host would count other tests' work as its own load, and no server is moved to a busy host.
+const idleCpus = `import os from "node:os"; import { syncBuiltinESMExports } from "node:module";
+  const cpus = os.cpus(); os.cpus = () => cpus; syncBuiltinESMExports();`;
+process.env.NODE_OPTIONS = `${process.env.NODE_OPTIONS ?? ''} --import=data:text/javascript,${encodeURIComponent(idleCpus)}`;
+
 /** A boot sector, which needs no CPU time: it prints `@`, polls ACPI's power button, and then powers off. */
 const guestDisk = () => {
   const disk = Buffer.alloc(MiB);
@@ -105,10 +110,11 @@ skipIf(test, obstacle)('a stopped cluster starts in order, without a failover, a
   // It is refused until the stop is over.
   const moves = await until('a rebalance', async () => {
     await sleep(2_000);
-    const { moves } = await shoal(first, 'rebalance', '--wait').catch((error) => {
+    const { moves, notes } = await shoal(first, 'rebalance', '--wait').catch((error) => {
       if (!/back from their stop/.test(error.message)) throw error;
-      return { moves: [] };
+      return { moves: [], notes: [error.message] };
     });
+    t.log(`${moves.length} moves`, ...notes);
     return moves.length > 0 && moves;
   });
   t.like(moves, [{ state: 'done', fromName: first.name, toName: second.name }]);
