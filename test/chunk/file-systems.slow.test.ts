@@ -2,9 +2,11 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { statfsSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
 import { openDataDirectory } from '../../agent/chunk/disk/data-directory.ts';
 import { supportedFileSystems } from '../../agent/chunk/disk/file-systems.ts';
+import { freeSpaceAgeMs } from '../../agent/chunk/limits.ts';
 import { checkFileSystem } from '../../agent/compose/doctor/system-checks.ts';
 import { KiB, MiB } from '../../proto/units.ts';
 import { loopDisksMissing, openLoopDisk } from '../agents/loop-disk.ts';
@@ -48,6 +50,8 @@ for (const name of supportedFileSystems)
     const kept = await thinOut(files, ids);
     await until('the space is back', () => tidyAll(files).then(() => freeBytes() > 75 * MiB), 30_000);
     t.is(files.compactableBytes(), 0);
+    // Compaction has measured the free space while the disk was full, and that figure is cached.
+    await sleep(2 * freeSpaceAgeMs);
     await holds(t, files, [...kept, ...(await putSome(files, 64, MiB))]);
   });
 
