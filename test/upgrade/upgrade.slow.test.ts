@@ -153,9 +153,10 @@ const upgrade = async (t, { format, commit, refusal }) => {
     }
   };
 
-  t.log('While one host is old, the format stays and a host can go back');
+  t.log('While one host is old, the format stays');
   await install(first, current);
   if (releasedFormats.includes(format)) {
+    t.log('A host can go back');
     await install(first, old);
     await install(first, current);
   }
