@@ -27,6 +27,7 @@ const calls = {
   drain: (host) => ring.drain(host, true, 'test'),
   findings: () => core.findings().map(({ text }) => text),
   usedBytes: () => chunks.status().usedBytes,
+  repair: () => chunks.run('repair'),
   usage: () => ({
     cpuMs: (process.cpuUsage().user + process.cpuUsage().system) / 1000,
     residentBytes: process.memoryUsage.rss(),
