@@ -1,4 +1,4 @@
-/** Seven whole agents, two of them down. No request is repeated: each has to succeed. In the scenario `outage` they stay away. */
+/** Seven whole agents, two of them down. No request is repeated: each has to succeed. */
 import test from 'ava';
 import { runSeed } from '../scenario.ts';
 import { runCloud } from './cloud.ts';
@@ -70,12 +70,8 @@ test('a host and its first lease watcher are down, and then a host in maintenanc
       if (isMaintained) await must(cloud, 'PATCH', `${cluster}/hosts/${down[0].name}`, { maintenance: true });
       await cloud.sleep(20_000);
       const ends = down.map((box) => harm(cloud, 'power cut', box, random, site));
-      await useTokens(
-        t,
-        cloud,
-        byId.filter((box) => !down.includes(box)),
-        revoked,
-      );
+      const live = byId.filter((box) => !down.includes(box));
+      await useTokens(t, cloud, live, revoked);
       await useResources(t, turn);
       await cloud.sleep(failoverMs);
       const { details } = await site.health();
@@ -83,12 +79,22 @@ test('a host and its first lease watcher are down, and then a host in maintenanc
         hostOf(cloud, id) ??
           details.find(({ code, text }) => code === 'DISK_LOG_UNREACHABLE' && text.includes(id)),
       );
+      if (!isMaintained) {
+        const isDropped = async () => {
+          const { layout } = await must(cloud, 'GET', `${cluster}/layout`);
+          return layout.members.length === live.length;
+        };
+        await cloud.until('a layout without them', isDropped);
+        await useTokens(t, cloud, live, revoked);
+        await useResources(t, turn);
+      }
       for (const end of ends) end();
     }
     for (const box of byId.slice(0, first).concat(byId.slice(first + 1)))
       harm(cloud, 'power cut', box, random, site);
     t.is((await logIn(cloud, byId[first])).status, 503);
   };
-  const { violation } = await runSeed({ name: 'two down', run: (world) => runCloud(world, direct) }, 1);
+  const scenario = { name: 'two down', eventsMax: 2_000_000, run: (world) => runCloud(world, direct) };
+  const { violation } = await runSeed(scenario, 1);
   t.is(violation, undefined);
 });
