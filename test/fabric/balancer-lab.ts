@@ -26,15 +26,20 @@ export const target = (address, port = 80) =>
 
 /** Answers TCP on port 80 with its name and the caller's address, then echoes. Answers each datagram to port 53 with its name. */
 export const serve = async (box, name) => {
-  const start = async (address, script) => {
-    const server = box.start('socat', '-d', '-d', address, `SYSTEM:${script}`);
+  const start = async (...command) => {
+    const server = box.start(...command);
     await once(server.stderr, 'data');
     server.stderr.resume();
     return server;
   };
+  const tcp = ['TCP6-LISTEN:80,fork,reuseaddr,backlog=128', `SYSTEM:echo ${name} $SOCAT_PEERADDR; exec cat`];
+  // socat forks for each datagram, and its processes race for the next one when a probe and a client meet.
+  const udp = `const socket = require('node:dgram').createSocket('udp6');
+    socket.on('message', (_, { port, address }) => socket.send('${name}\\n', port, address, () => {}));
+    socket.bind(53, () => console.error('ready'));`;
   const servers = await Promise.all([
-    start('TCP6-LISTEN:80,fork,reuseaddr,backlog=128', `echo ${name} $SOCAT_PEERADDR; exec cat`),
-    start('UDP6-RECVFROM:53,fork', `read line; echo ${name}`),
+    start('socat', '-d', '-d', ...tcp),
+    start(process.execPath, '--no-warnings', '-e', udp),
   ]);
   return () => {
     for (const { pid } of servers) process.kill(-pid, 'SIGKILL');
