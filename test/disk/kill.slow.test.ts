@@ -54,7 +54,7 @@ qemuTest(
     await verify(t, await c.attach('d', 3), writer.flushed);
 
     await c.call('delete', 'd');
-    // Packs that were released while this host was down would wait out the grace period of an hour.
+    // A repair also collects the packs that were released while this host was down. They would otherwise stay for an hour.
     await c.call('repair');
     await until('the space is given back', async () => (await c.call('usedBytes')) < 8 * MiB);
   },

@@ -33,7 +33,7 @@ export const serve = async (box, name) => {
     return server;
   };
   const tcp = ['TCP6-LISTEN:80,fork,reuseaddr,backlog=128', `SYSTEM:echo ${name} $SOCAT_PEERADDR; exec cat`];
-  // socat forks for each datagram, and its processes race for the next one when a probe and a client meet.
+  // A forking socat stops answering when the datagrams of several senders overlap.
   const udp = `const socket = require('node:dgram').createSocket('udp6');
     socket.on('message', (_, { port, address }) => socket.send('${name}\\n', port, address, () => {}));
     socket.bind(53, () => console.error('ready'));`;
