@@ -16,15 +16,25 @@ export interface Workload {
   clear?(): Promise<void>;
 }
 
+/** A longer pause ends early while `progress` waits for that workload, which it does for five minutes at most. */
+const awaitedPauseMsMax = 12_000;
+
 export const startWorkloads = ({ api, chance, check }: Rig, workloads: readonly Workload[]) => {
   const stopping = new AbortController();
   const { signal } = stopping;
   const acknowledged = new Map(workloads.map(({ name }) => [name, 0]));
+  const awaited = new Set<string>();
+  const pause = async (name: string, totalMs: number): Promise<void> => {
+    for (let leftMs = totalMs; leftMs > 0; leftMs -= awaitedPauseMsMax) {
+      await sleep(Math.min(leftMs, awaitedPauseMsMax), undefined, { signal }).catch(() => {});
+      if (awaited.has(name)) return;
+    }
+  };
   const running = workloads.map(async ({ name, pauseMs, step }) => {
     const draw = chance.fork();
     while (!signal.aborted) {
       acknowledged.set(name, acknowledged.get(name) + ((await check(name, step)) ?? 0));
-      await sleep(pauseMs * draw.between(0.5, 1.5), undefined, { signal }).catch(() => {});
+      await pause(name, pauseMs * draw.between(0.5, 1.5));
     }
   });
   return {
@@ -33,10 +43,12 @@ export const startWorkloads = ({ api, chance, check }: Rig, workloads: readonly 
     async progress(): Promise<void> {
       await Promise.all(
         workloads.map(async ({ name }) => {
+          awaited.add(name);
           for (let steps = 0; steps < 2; steps++) {
             const before = acknowledged.get(name);
             await api.waitFor(`${name} are acknowledged`, () => acknowledged.get(name) > before);
           }
+          awaited.delete(name);
         }),
       );
     },
