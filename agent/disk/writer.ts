@@ -1,6 +1,7 @@
 /** Block I/O on a disk that this host has taken over. Without a quorum, requests wait and none fails. */
 
 import { hasCode, ShoalError } from '../../proto/error.ts';
+import { within } from '../runtime/within.ts';
 import { allEnded, blocksOf, extendRuns, type Run } from './blocks.ts';
 import { giveBuffer } from './buffers.ts';
 import { quietBytesMax, recordBlocksMax, stalledAfterMs } from './limits.ts';
@@ -12,7 +13,7 @@ import { type Holds, openHolds } from './point/holds.ts';
 import { blockBytes } from './port.ts';
 import { openReadAhead } from './read-ahead.ts';
 import type { DiskRecord } from './record.ts';
-import { canWaitOut, retry, within } from './retry.ts';
+import { canWaitOut, retry } from './retry.ts';
 
 export interface DiskWriter {
   readonly log: LiveLog;

@@ -21,6 +21,7 @@ import type { Rpc } from '../../peer/port.ts';
 import type { Roster } from '../../peer/roster/roster.ts';
 import { earliestMs, noteDeleted } from '../../runtime/deletion.ts';
 import type { Runtime } from '../../runtime/ports.ts';
+import { within } from '../../runtime/within.ts';
 import type { Tables } from '../../table/port.ts';
 import { holdsAbandoned, keysFor, orOwn, type Rotation } from './rotation.ts';
 
@@ -30,6 +31,8 @@ export const periodMs = 5 * secondMs;
 const sourcesMax = 5;
 /** A host reads the record, fetches the keys, writes a file and issues a certificate. */
 const syncTimeoutMs = 20 * secondMs;
+/** Shorter, so that a host whose disk hangs still answers. */
+const writeTimeoutMs = 15 * secondMs;
 const hostsAtOnce = 32;
 const syncsWaitingMax = 64;
 
@@ -44,7 +47,7 @@ export interface KeySyncParts {
 }
 
 export interface KeySync {
-  /** Reads the record and follows it. Throws QUORUM_MISSED, UNREACHABLE without the current keys, and DISK_FULL. */
+  /** Reads the record and follows it. Throws QUORUM_MISSED, UNREACHABLE without the current keys, DISK_FULL and TIMEOUT. */
   sync(): Promise<Rotation>;
   /** The same without the read, if the bulletin confirms the last one. `restMs` is how long that lasts, or 0. */
   poll(): Promise<{ readonly rotation: Rotation; readonly restMs: number }>;
@@ -72,6 +75,7 @@ export const openKeySync = (parts: KeySyncParts): KeySync => {
   let told = keyring.held();
   let isChecked = false;
   let followed: Rotation | undefined;
+  let writing: Promise<void> | undefined;
   let problem: CheckResult | undefined;
 
   // A host that has missed a removal would hand the keys on to the removed host.
@@ -118,6 +122,17 @@ export const openKeySync = (parts: KeySyncParts): KeySync => {
     runtime.log.info('keys changed', { generation, next, overlaps: held.former.length });
   };
 
+  /** Fails after a while on a hung disk, and then at once until that write has ended. So no later turn waits for it. */
+  const write = (work: () => Promise<void>): Promise<void> => {
+    const end = (): void => {
+      writing = undefined;
+    };
+    writing ??= within(runtime, writeTimeoutMs, work().finally(end), () => {
+      throw new ShoalError('TIMEOUT', 'Cannot store the keys: the disk does not answer');
+    });
+    return writing;
+  };
+
   const follow = async (stored: Rotation | undefined, drawn?: HeldKeys): Promise<Rotation> => {
     followed = stored;
     const rotation = orOwn(stored, keyring.held());
@@ -126,12 +141,15 @@ export const openKeySync = (parts: KeySyncParts): KeySync => {
       const keys = await gather(rotation, [keyring.held(), ...(drawn ? [drawn] : [])]);
       keyring.hold(keys, holdsAbandoned(rotation, keyring.held()));
       isChecked = true;
+      reason = 'KEYS_NOT_STORED';
       // Even on a full disk the old secret must stop counting.
-      await keyring.store().finally(async () => {
-        reason = 'KEYS_NOT_APPLIED';
-        await tell();
-        reason = 'KEYS_NOT_STORED';
-      });
+      await write(() =>
+        keyring.store().finally(async () => {
+          reason = 'KEYS_NOT_APPLIED';
+          await tell();
+          reason = 'KEYS_NOT_STORED';
+        }),
+      );
       problem = undefined;
       return rotation;
     } catch (error) {

@@ -6,12 +6,13 @@
  */
 import { asShoalError, hasCode, ShoalError } from '../../../proto/error.ts';
 import { orAbort } from '../../base/or-abort.ts';
+import { within } from '../../runtime/within.ts';
 import { logCallMs, stalledAfterMs } from '../limits.ts';
 import type { EngineParts } from '../log/engine-parts.ts';
 import type { Device } from '../nbd/port.ts';
 import type { ExportRequest, ExportStatus } from '../port.ts';
 import type { Holder } from '../record.ts';
-import { canWaitOut, retry, within } from '../retry.ts';
+import { canWaitOut, retry } from '../retry.ts';
 import { takeOver } from '../takeover.ts';
 import { type DiskWriter, openWriter } from '../writer.ts';
 import { openDevice } from './device.ts';

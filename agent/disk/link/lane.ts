@@ -14,8 +14,8 @@ import { pinnedSocket } from '../../peer/bulk/pinned-socket.ts';
 import { dialTimeoutMs } from '../../peer/limits.ts';
 import { type RpcClient, rpcClient } from '../../peer/rpc/rpc-client.ts';
 import type { Runtime } from '../../runtime/ports.ts';
+import { within } from '../../runtime/within.ts';
 import { linkDialWaitMs, linkIdleMs, linkRetryMs } from '../limits.ts';
-import { within } from '../retry.ts';
 import { linkCarrier } from './frames.ts';
 import type { LinkIdentity } from './listener.ts';
 

@@ -5,9 +5,10 @@ import type { CheckResult } from '../../../proto/finding.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import { secondMs } from '../../../proto/units.ts';
 import { orAbort } from '../../base/or-abort.ts';
+import { within } from '../../runtime/within.ts';
 import { callWaitMs } from '../limits.ts';
 import type { DiskExports, ExportStatus } from '../port.ts';
-import { retry, within } from '../retry.ts';
+import { retry } from '../retry.ts';
 import { diskOfRequest, slotOf } from './slots.ts';
 import { type Attached, type Supervisor, type SupervisorParts, superviseSlot } from './supervisor.ts';
 

@@ -49,7 +49,8 @@ export const openRig = (size: number, { level = 7, facts = { secret: foundingSec
     const cluster = structuredClone(host.disk);
     const clock = { wallMs: () => nowMs + host.skewMs, monotonicMs: () => nowMs };
     const save = () =>
-      effect('save', () => {
+      effect('save', async () => {
+        while (host.isHung) await sleep(100);
         if (host.isFull) throw new ShoalError('DISK_FULL', 'The disk is full');
         host.disk = structuredClone(cluster);
       });

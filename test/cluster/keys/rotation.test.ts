@@ -235,6 +235,25 @@ test('keys: a full disk does not keep the old keys alive, but a majority must st
   for (const host of rig.hosts) t.is(host.disk.keys.current.generation, 2);
 });
 
+test('keys: a hung disk neither keeps the old keys alive nor holds up rotations', async (t) => {
+  const rig = openRig(3);
+  const [a, , c] = rig.hosts;
+  const before = await rig.run(issueAt(a));
+  c.isHung = true;
+  const twice = a.keys.rotate(0).then(() => a.keys.rotate(0));
+  await rig.pass(35_000);
+  t.false(await rig.run(before.isAcceptedAt(c)));
+  t.is(c.keyring.held().current.generation, 2);
+  await twice;
+  t.is((await rig.run(a.keys.status())).hosts[2].keys, 'behind');
+  t.like(c.keys.problems(), [
+    hostFinding('KEYS_NOT_STORED', 'Cannot store the keys: the disk does not answer'),
+  ]);
+  c.isHung = false;
+  await rig.pass(minuteMs);
+  t.deepEqual([c.disk, c.keys.problems()], [a.disk, []]);
+});
+
 test('keys: nothing changes during an upgrade, without a majority, or past the last generation', async (t) => {
   const old = openRig(3, { level: 6 });
   await t.throwsAsync(rotate(old, old.hosts[0], 0), { code: 'CONFLICT', message: /every host is upgraded/ });

@@ -1,7 +1,7 @@
 /** The disk processes of a simulated host. They die and stall independently of its agent. */
 import type { Device } from '../../../agent/disk/nbd/port.ts';
 import { diskOfRequest, slotOf } from '../../../agent/disk/process/slots.ts';
-import { within } from '../../../agent/disk/retry.ts';
+import { within } from '../../../agent/runtime/within.ts';
 import { ShoalError } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import { memoryProcesses } from '../../disk/memory-processes.ts';
