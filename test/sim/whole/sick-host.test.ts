@@ -18,8 +18,20 @@ const containerOf = async ({ site }) => {
 };
 const content = 'x'.repeat(100_000);
 
+const checkRotation = async (t, { site }, other, box) => {
+  const { token } = (await site.operate('POST', '/admin/tokens', {}, { box: other })).json;
+  const headers = { 'x-auth-token': token };
+  const use = async () =>
+    (await site.call({ isAnonymous: true }, 'GET', '/identity/v3/projects', undefined, { box, headers }))
+      .status;
+  t.is(await use(), 200);
+  const { json } = await site.operate('POST', '/admin/keys', { overlapSeconds: 0 }, { box: other });
+  t.is(await use(), 401);
+  t.is(json.keys.hosts.find(({ name }) => name === box.name).keys, 'behind');
+};
+
 test.serial(
-  'sick host: it answers uploads, can be maintained, and is not called dead while it is heard',
+  'sick host: it answers uploads, follows a key rotation, can be maintained, and is not called dead while it is heard',
   async (t) => {
     const direct = async (cloud) => {
       const random = cloud.world.random.fork();
@@ -41,6 +53,7 @@ test.serial(
           );
           await cloud.sleep(30 * secondMs);
           await checkSickHost({ ...cloud, tenants }, random, box);
+          await checkRotation(t, cloud, other, box);
         }
         end();
       }
