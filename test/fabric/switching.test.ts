@@ -3,6 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import ava from 'ava';
+import { allPids, argumentsOf } from '../../agent/fabric/system/processes.ts';
 import { lacking, skipIf } from '../skip.ts';
 import { until } from '../until.ts';
 import { notIsolated, sh } from './box.ts';
@@ -86,9 +87,22 @@ test('DHCP, DHCPv6 and DNS give a guest what its port says, and user text stays 
   const client = one.start('dhclient', '-6', '-d', '--no-pid', '-sf', '/bin/true', '-lf', leases, 'eth0');
   await until('a DHCPv6 lease', () => readFileSync(leases, 'utf8').includes('iaaddr fd00::11 '), 30_000);
   client.kill();
+  t.regex(readFileSync(leases, 'utf8'), /domain-search "openstacklocal/);
   await one.sh('ip route add 169.254.169.254 dev eth0');
   const answer = await one.sh('busybox nslookup two. 169.254.169.254');
   t.deepEqual(answer.match(/(?<=Address: ).*/g).sort(), ['10.0.0.12', 'fd00::12']);
+});
+
+test('a dnsmasq that has given a lease survives the reload for a new name', async (t) => {
+  const { lab, blue, one, two } = world;
+  const servers = () => allPids().filter((pid) => argumentsOf(pid)[1]?.endsWith(`${blue.id}/dnsmasq.conf`));
+  const before = servers();
+  await one.sh('busybox udhcpc -fnq -T1 -t20 -i eth0 -s /bin/true');
+  two.port.dnsName = 'second';
+  await lab.sync();
+  await until('the new name', () => one.can('busybox nslookup second. 169.254.169.254'), 30_000);
+  t.is(before.length, 2);
+  t.deepEqual(servers(), before);
 });
 
 test('a guest gets its own metadata, and not that of an address it borrows', async (t) => {

@@ -80,7 +80,7 @@ const leaseOf = (network: NetworkSpec, port: PortSpec): { host: string; options:
     .slice(0, leasedAddressesMax)
     .map(({ address }) => bracketed(address));
   return {
-    host: [port.macAddress, 'id:*', `set:${port.id}`, ...addresses].join(),
+    host: [port.macAddress, 'id:*', ...addresses].join(),
     options: [...new Map([...standard, ...extra]).values()].map((option) => `tag:${port.id},${option}`),
   };
 };
@@ -118,6 +118,8 @@ export const planDhcp = (
       ],
       ...(forwardsDns ? [`server=127.0.0.1#${dnsRelayPort}`] : []),
       ...new Set(localPorts.flatMap((port) => rangesOf(network, port, dev))),
+      // With the tag in the lease's line, dnsmasq 2.90 crashes at the first reload after it has given that lease.
+      ...localPorts.map(({ id, macAddress }) => `dhcp-mac=set:${id},${macAddress}`),
     ],
     leases: leases.map(({ host }) => host),
     dhcpOptions: leases.flatMap(({ options }) => options),
