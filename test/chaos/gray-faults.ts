@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { portsOf } from '../../agent/compose/host-config.ts';
 import { minuteMs, secondMs } from '../../proto/units.ts';
 import type { AgentHost } from '../agents/host.ts';
+import { textOf } from '../agents/processes.ts';
 import type { Prng } from '../sim/prng.ts';
 import type { NemesisWorld } from './nemesis.ts';
 import { portOf } from './network.ts';
@@ -16,6 +17,13 @@ export const linkFaults = ['lossy link', 'one-way link', 'closed port', 'small M
 /** A slow disk shows after twelve writes, and a bulk port's turn comes once a minute among five hosts. */
 const noticedMsMax = 3 * minuteMs;
 const flipsMax = 30;
+
+/**
+ * The store is a mapped file. A page that the disk does not deliver ends the agent, or blocks it outside any system call, and
+ * its host is then dead instead of sick. An end by anything but SIGBUS fails the run anyway.
+ */
+const lacksPage = ({ isUp, pid }: AgentHost): boolean =>
+  !isUp || textOf(`/proc/${pid}/syscall`).startsWith('-1 ');
 
 export const grayFaults = (world: NemesisWorld, hold: (draw: Prng) => Promise<void>) => {
   const { town, network, history, signal, say, check } = world;
@@ -39,14 +47,15 @@ export const grayFaults = (world: NemesisWorld, hold: (draw: Prng) => Promise<vo
     });
 
   /** As a host tells it that has no part in the fault. */
-  const expectFinding = (codes: readonly string[], hosts: readonly AgentHost[]) =>
+  const expectFinding = (codes: readonly string[], hosts: readonly AgentHost[], mayBeDead = () => false) =>
     expect(`health names ${hosts.map(({ name }) => name).join(' and ')}`, async () => {
       const { status, body, error } = await get(witnessOf(hosts), '/cluster/v1/health');
       if (status !== 200) return [false, `${status} ${error}`];
       const { details } = JSON.parse(body.toString()).health;
       const found = details.find(
         ({ code, text }) =>
-          codes.includes(code) && hosts.every(({ name }) => new RegExp(`\\b${name}\\b`).test(text)),
+          (codes.includes(code) || (code === 'HOST_DEAD' && mayBeDead())) &&
+          hosts.every(({ name }) => new RegExp(`\\b${name}\\b`).test(text)),
       );
       const seen = (found ? [found] : details).map(({ code, text }) => `${code} ${text}`);
       return [found !== undefined, seen.join('; ') || 'green'];
@@ -57,9 +66,9 @@ export const grayFaults = (world: NemesisWorld, hold: (draw: Prng) => Promise<vo
     await Promise.all([
       expect(`${host.name} is not ready`, async () => {
         const { status, body, error } = await get(host, '/cluster/v1/ready');
-        return [status === 503, `${status} ${error || body}`];
+        return [status === 503 || (status === 0 && lacksPage(host)), `${status} ${error || body}`];
       }),
-      expectFinding(['HOST_SICK'], [host]),
+      expectFinding(['HOST_SICK'], [host], () => lacksPage(host)),
       expect(
         `no guest is left on ${host.name}`,
         async () => {
