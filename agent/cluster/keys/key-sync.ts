@@ -31,7 +31,7 @@ export const periodMs = 5 * secondMs;
 const sourcesMax = 5;
 /** A host reads the record, fetches the keys, writes a file and issues a certificate. */
 const syncTimeoutMs = 20 * secondMs;
-/** Shorter, so that a host whose disk hangs still answers. */
+/** Below `syncTimeoutMs`, so that a host whose disk hangs still answers. */
 const writeTimeoutMs = 15 * secondMs;
 const hostsAtOnce = 32;
 const syncsWaitingMax = 64;
@@ -122,7 +122,7 @@ export const openKeySync = (parts: KeySyncParts): KeySync => {
     runtime.log.info('keys changed', { generation, next, overlaps: held.former.length });
   };
 
-  /** Fails after a while on a hung disk, and then at once until that write has ended. So no later turn waits for it. */
+  /** Keeps a hung disk from blocking `turns`. After a timeout, calls fail at once and start no work until the hung write ends. */
   const write = (work: () => Promise<void>): Promise<void> => {
     const end = (): void => {
       writing = undefined;

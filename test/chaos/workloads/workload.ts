@@ -16,7 +16,7 @@ export interface Workload {
   clear?(): Promise<void>;
 }
 
-/** A longer pause ends early while `progress` waits for that workload, which it does for five minutes at most. */
+/** `progress` gives up after five minutes, so it cuts a workload's longer pause to this. */
 const awaitedPauseMsMax = 12_000;
 
 export const startWorkloads = ({ api, chance, check }: Rig, workloads: readonly Workload[]) => {
