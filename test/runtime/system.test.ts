@@ -70,9 +70,10 @@ test('clock: monotonic time does not go back', (t) => {
   t.is(chance.bytes(5).length, 5);
 });
 
-test('spare heap: it is given back when the agent is idle for the first time, and never again', (t) => {
+test('spare heap: it is collected only when the agent is first idle, and trimmed at every look', (t) => {
   let busyShare = 0.9;
   let collected = 0;
+  let trimmed = 0;
   let next: (() => void) | undefined;
   const after = (_delayMs: number, work: () => void) => {
     next = work;
@@ -83,13 +84,17 @@ test('spare heap: it is given back when the agent is idle for the first time, an
     next = undefined;
     work?.();
   };
-  giveBackSpareHeap({ after }, { busyShare: () => busyShare, collect: () => void collected++ });
+  giveBackSpareHeap(
+    { after },
+    { busyShare: () => busyShare, collect: () => void collected++, trim: () => void trimmed++ },
+  );
   look();
   t.is(collected, 0, 'it is busy');
   busyShare = 0.01;
   look();
   t.is(collected, 1);
-  t.is(next, undefined);
+  look();
+  t.deepEqual({ collected, trimmed }, { collected: 1, trimmed: 3 });
 });
 
 test("spare heap: V8's own shrinks by what nobody holds any more", (t) => {

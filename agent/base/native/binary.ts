@@ -14,7 +14,7 @@ type Gcm = (
 ) => boolean;
 type Queue = (fd: number, bytes: Uint8Array, position: number) => Promise<number> | undefined;
 
-interface Exports extends Pick<Native, 'crc32' | 'packSlots' | 'unpackSlots'> {
+interface Exports extends Pick<Native, 'crc32' | 'packSlots' | 'unpackSlots' | 'trimHeap'> {
   readonly encrypt: Gcm;
   readonly decrypt: Gcm;
   sizeSendBuffer(fd: number, bytes: number): number;
@@ -80,6 +80,7 @@ export const loadBinary = (path: string): Binary => {
       return fd < 0 ? 0 : (kind === 'send' ? c.sizeSendBuffer : c.sizeReceiveBuffer)(fd, bytes);
     },
     read,
+    trimHeap: c.trimHeap,
     ringError,
   };
 };

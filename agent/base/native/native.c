@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <limits.h>
 #include <linux/io_uring.h>
+#include <malloc.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
@@ -435,6 +436,13 @@ static napi_value submit(napi_env env, napi_callback_info info) {
   return NULL;
 }
 
+/* The C heap */
+
+static napi_value trim_heap(napi_env env, napi_callback_info info) {
+  malloc_trim(0);
+  return NULL;
+}
+
 NAPI_MODULE_INIT() {
   const napi_property_descriptor calls[] = {
       {.utf8name = "crc32", .method = checksum},
@@ -447,6 +455,7 @@ NAPI_MODULE_INIT() {
       {.utf8name = "openRing", .method = open_ring},
       {.utf8name = "queueRead", .method = queue_read},
       {.utf8name = "submit", .method = submit},
+      {.utf8name = "trimHeap", .method = trim_heap},
   };
   return napi_define_properties(env, exports, sizeof calls / sizeof *calls, calls) == napi_ok ? exports : NULL;
 }

@@ -31,4 +31,7 @@ export interface Native {
    * system call. `bytes` must be shared memory, such as `pageAligned` gives. Keep `fd` open until the promise settles.
    */
   read(fd: number, bytes: Uint8Array, position: number): Promise<number>;
+
+  /** Returns malloc's free pages to the kernel. By itself glibc returns only those at the end of its heap. The twin does nothing. */
+  trimHeap(): void;
 }

@@ -92,8 +92,9 @@ export const twin: Native = {
     return true;
   },
 
-  // Node has no call for it.
+  // Node has no call for these.
   sizeSocketBuffer: () => 0,
+  trimHeap() {},
 
   read: readOnThreadPool,
 };

@@ -9,7 +9,7 @@ export const logLineCharsMax = 16 * 1024;
 /** Errors wrap errors; deeper than this only repeats, and a chain that loops must end somewhere. */
 export const logCauseDepthMax = 5;
 
-/** How often an agent that has started looks whether it is idle: it has been for so long then. */
+/** How often an agent trims its C heap, and checks whether it has been idle since the last time. */
 export const heapLookMs = 15 * secondMs;
 /** Of the time, in JavaScript. An agent that nobody asks is at 0.01. */
 export const idleShareMax = 0.05;

@@ -3,8 +3,11 @@
  * for that alone. So when it is idle for the first time its heap is collected as if there were no more: some 0.1 s, for which
  * no caller waits. Only once, for compiled code goes as well: after each rest the next thousand uploads would take half as much CPU
  * again. Without `--expose-gc` it is not.
+ *
+ * The C heap is trimmed at every look, or it would stay as large as the largest burst of buffers made it.
  */
 import { performance } from 'node:perf_hooks';
+import { native } from '../../base/native/native.ts';
 import type { Timers } from '../ports.ts';
 import { heapLookMs, idleShareMax } from './limits.ts';
 
@@ -12,6 +15,7 @@ export interface Heap {
   /** Of the time since it was last asked, the share in which JavaScript ran. */
   busyShare(): number;
   collect(): void;
+  trim(): void;
 }
 
 export const systemHeap = (): Heap => {
@@ -24,13 +28,19 @@ export const systemHeap = (): Heap => {
       return utilization;
     },
     collect: () => globalThis.gc?.({ type: 'major', flavor: 'last-resort', execution: 'sync' }),
+    trim: native.trimHeap,
   };
 };
 
 export const giveBackSpareHeap = (timers: Pick<Timers, 'after'>, heap = systemHeap()): void => {
+  let hasCollected = false;
   const look = (): void => {
-    if (heap.busyShare() <= idleShareMax) heap.collect();
-    else timers.after(heapLookMs, look);
+    if (!hasCollected && heap.busyShare() <= idleShareMax) {
+      heap.collect();
+      hasCollected = true;
+    }
+    heap.trim();
+    timers.after(heapLookMs, look);
   };
   timers.after(heapLookMs, look);
 };

@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempDisposableSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
@@ -31,4 +32,15 @@ skipIf(test, noCompiler)('native: an open socket gets the buffers that it asks f
   t.is(sizeSocketBuffer(socket, 'receive', 60_000), 60_000);
   socket.destroy();
   t.is(sizeSocketBuffer(socket, 'send', 50_000), 0);
+});
+
+skipIf(test, noCompiler)('native: a trim returns the freed buffers that lie between live ones', (t) => {
+  const program = `const { trimHeap } = require(process.argv[1]);
+    const buffers = Array.from({ length: 1_024 }, () => Buffer.alloc(65_536, 1));
+    for (const [index, { buffer }] of buffers.entries()) if (index % 16 < 15) buffer.transfer(0);
+    const before = process.memoryUsage.rss();
+    trimHeap();
+    console.log(String((before - process.memoryUsage.rss()) / 2 ** 20));`;
+  const freedMiB = Number(execFileSync(process.execPath, ['--eval', program, nativeBinary()]));
+  t.true(freedMiB > 40, `${freedMiB} of 60 MiB`);
 });
