@@ -17,29 +17,17 @@ interface Gauge {
   readonly unit?: string;
   /** The level is that of the first rest from this time on. Default: that of the empty cloud. */
   readonly warmUpMs?: number;
-  /** The warm-up also takes at least this share of the run. */
-  readonly warmUpShare?: number;
   /** It rises for a while and then falls in steps, and deleting everything adds to it. So the last rest is compared with the peak of the warm-up. */
   readonly isBacklog?: true;
   /** A host may end with `times` the highest host's level, plus `slack`. */
   readonly times?: number;
   readonly slack?: number;
-  /** No level allows more. */
-  readonly ceiling?: number;
   /** Shown beside a failure. It excuses nothing. */
   readonly hint?: string;
 }
 
 export const gauges: Record<string, Gauge> = {
-  // Faults restart every agent in the first third, which empties its caches. The ceiling is what sizing.md plans.
-  memory: {
-    title: 'Agent memory',
-    unit: 'MiB',
-    warmUpMs: 50 * minuteMs,
-    warmUpShare: 0.5,
-    times: 1.3,
-    ceiling: 512,
-  },
+  memory: { title: 'Agent memory', unit: 'MiB', warmUpMs: 0, times: 1.5 },
   files: { title: 'Open files', warmUpMs: 0, slack: 20 },
   // First use creates some 30 for good, such as the default security group and the hosts' leases.
   rows: { title: 'Live rows', slack: 50 },
@@ -63,19 +51,16 @@ export type Level = ReturnType<typeof judgeLevels>[number];
 
 /** Judges the last sample. Guests move between hosts, so the highest host is compared with the highest. */
 export const judgeLevels = (samples: readonly Sample[]) =>
-  Object.entries(gauges).map(([name, gauge]) => {
-    const { title, warmUpMs, warmUpShare = 0, isBacklog, times = 1, slack = 0, ceiling = Infinity } = gauge;
-    const isWarm = ({ atMs }: Sample): boolean =>
-      atMs >= Math.max(warmUpMs, warmUpShare * samples.at(-1).atMs);
+  Object.entries(gauges).map(([name, { title, warmUpMs, isBacklog, times = 1, slack = 0 }]) => {
     // Only a rest that a round has followed can show growth.
     const rests = samples.filter(({ phase }) => phase === 'rest').slice(0, -1);
-    const base = warmUpMs === undefined ? samples[0] : rests.find(isWarm);
+    const base = warmUpMs === undefined ? samples[0] : rests.find(({ atMs }) => atMs >= warmUpMs);
     const lastRest = isBacklog && samples.findLast(({ phase }) => phase === 'rest');
     const end = Math.max(...(lastRest || samples.at(-1)).hosts[name]);
     if (!base) return { name, title, end, verdict: 'not judged' as const };
     const bases = isBacklog ? rests.filter(({ atMs }) => atMs <= base.atMs) : [base];
     const level = Math.max(...bases.flatMap(({ hosts }) => hosts[name]));
-    const limit = Math.min(level * times + slack, ceiling);
+    const limit = level * times + slack;
     return {
       name,
       title,

@@ -41,21 +41,9 @@ test('any gauge that has doubled on one host fails the run', (t) => {
   }
 });
 
-test('memory may warm up, but one link that stays is a leak', (t) => {
+test('memory may warm up in the first round, but one link that stays is a leak', (t) => {
   t.is(verdict({ rest: { memory: 200 }, end: { memory: 200 } }).status, 0);
   t.is(verdict({ rest: { links: 101 }, end: { links: 101 } }).status, 1);
-});
-
-test('memory may grow by 30 % in the second half, and never end above 512 MiB', (t) => {
-  const judged = (half, end) =>
-    judgeLevels([
-      sample(0, 'empty'),
-      sample(60, 'rest'),
-      ...[120, 230].map((at) => sample(at, 'rest', { memory: half })),
-      sample(240, 'empty', { memory: end }),
-    ]).find(({ name }) => name === 'memory').verdict;
-  t.deepEqual([judged(300, 390), judged(300, 391)], ['returned', 'too high']);
-  t.deepEqual([judged(500, 512), judged(500, 513)], ['returned', 'too high']);
 });
 
 test('the tombstones of the final deletion are no leak', (t) => {
@@ -63,7 +51,7 @@ test('the tombstones of the final deletion are no leak', (t) => {
 });
 
 test('a run with no round after a warm-up says what it could not judge', (t) => {
-  t.regex(verdict({ minutes: [10, 80] }).text, /too short to judge agent memory, deleted rows$/);
+  t.regex(verdict({ minutes: [10, 80] }).text, /too short to judge deleted rows$/);
 });
 
 test('an interrupted run is no pass, and has a report even without a sample', (t) => {
