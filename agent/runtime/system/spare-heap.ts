@@ -4,7 +4,7 @@
  * no caller waits. Only once, for compiled code goes as well: after each rest the next thousand uploads would take half as much CPU
  * again. Without `--expose-gc` it is not.
  *
- * The C heap is trimmed at every look, or it would stay as large as the largest burst of buffers made it.
+ * The C heap is trimmed periodically. Otherwise it stays at its peak size after a burst of buffers.
  */
 import { performance } from 'node:perf_hooks';
 import { native } from '../../base/native/native.ts';
