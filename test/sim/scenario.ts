@@ -3,6 +3,7 @@
  * hosts, what weather, which faults) from the world's chance, so that seeds differ in kind and not only in detail.
  */
 import { onAssertionFailure } from '../../agent/base/assert.ts';
+import { suspendOffloading } from '../../agent/base/thread/pool.ts';
 import { type World, type WorldOptions, world } from './world.ts';
 
 export interface Outcome {
@@ -40,6 +41,7 @@ export const runSeed = async (
   options: WorldOptions = {},
 ): Promise<Report> => {
   const virtual = world(seed, { eventsMax: scenario.eventsMax ?? eventsMaxDefault, ...options });
+  using _suspended = suspendOffloading();
   // The real agent ends of it.
   process.on('unhandledRejection', virtual.fail);
   const stopListening = onAssertionFailure(virtual.fail);

@@ -96,10 +96,17 @@ const startThread = (): Running => {
 };
 
 let recent = { sinceMs: 0, bytes: 0 };
+let suspensions = 0;
+
+/** @internal Keeps work on the calling thread until it is disposed of. A worker answers in real time, which a simulation cannot replay. */
+export const suspendOffloading = (): Disposable => {
+  suspensions++;
+  return { [Symbol.dispose]: () => void suspensions-- };
+};
 
 /** Should work on so many bytes go to a thread? An occasional upload does not wait for one to start. */
 export const isWorthAThread = (bytes: number): boolean => {
-  if (bytes < offloadBytesMin) return false;
+  if (bytes < offloadBytesMin || suspensions > 0) return false;
   if (threads.size > 0) return true;
   const nowMs = performance.now();
   if (nowMs - recent.sinceMs > idleMs) recent = { sinceMs: nowMs, bytes: 0 };

@@ -2,6 +2,9 @@ import { setImmediate } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import test from 'ava';
+import { isWorthAThread } from '../../../agent/base/thread/pool.ts';
+import { GiB } from '../../../proto/units.ts';
+import { runSeed } from '../scenario.ts';
 import { takeProcess } from './process.ts';
 
 const abandonWait = () => {
@@ -18,4 +21,10 @@ test('a wait that a killed agent has left does not keep it in memory after the r
   setFlagsFromString('--expose-gc');
   runInNewContext('gc')();
   t.is(agent.deref(), undefined);
+});
+
+test('no work goes to a real thread during a run', async (t) => {
+  const answers = [];
+  await runSeed({ run: async () => ({ operations: answers.push(isWorthAThread(GiB)) }) }, 1);
+  t.deepEqual([...answers, isWorthAThread(GiB)], [false, true]);
 });
