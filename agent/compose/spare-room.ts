@@ -2,8 +2,8 @@
  * Room that an agent keeps for its start and for deletions. On a disk that others have filled to the last byte it could not
  * even take its lock, and a host that was killed there would serve nothing and delete nothing.
  */
-import { rmSync, statfsSync, statSync, truncateSync } from 'node:fs';
-import { writeFile } from 'node:fs/promises';
+import { rmSync, statfsSync, statSync } from 'node:fs';
+import { truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { hourMs } from '../../proto/units.ts';
 import { reserveBytesDefault } from '../chunk/limits.ts';
@@ -32,7 +32,7 @@ export const openSpareRoom = (
   const adjust = async (): Promise<void> => {
     const [kept, free] = [keptBytes() ?? 0, freeBytes()];
     if (free < spareRoomStepBytes && kept > spareRoomBytes / 2) {
-      truncateSync(path, kept - spareRoomStepBytes);
+      await truncate(path, kept - spareRoomStepBytes);
       log.warn('the disk is full: using the space that was reserved for deletions', { path });
     }
     // Chance, for a file of zeros takes no room on some disks.

@@ -1,9 +1,12 @@
 /** A file system on a loop device over a faulty drive (`drive.ts`). Needs root, FUSE and xfsprogs. */
 import { execFile } from 'node:child_process';
 import { randomInt } from 'node:crypto';
-import { existsSync } from 'node:fs';
+import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { mkdir, rmdir, truncate, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { MiB } from '../../proto/units.ts';
 import { lacking } from '../skip.ts';
 import { until } from '../until.ts';
 import { openDrive } from './drive.ts';
@@ -58,6 +61,12 @@ export const openLoopDisk = async (path: string, kind: FileSystem, bytes: number
     set: drive.set,
     hang: drive.hang,
     unmount: close,
+    /** Drops ext4's cached metadata blocks, as memory pressure does. The freeze makes the journal let go of them. */
+    async dropBlocks(): Promise<void> {
+      for (const step of ['--freeze', '--unfreeze']) await run('fsfreeze', [step, path]);
+      const { stdout } = await run('findmnt', ['-no', 'SOURCE', path]);
+      await run('blockdev', ['--flushbufs', stdout.trim()]);
+    },
     /** `release` must close every open file. Resolves when the disk is mounted again, with the number of writes at stake. */
     async cutPower(release = async (): Promise<void> => {}, seed = randomInt(2 ** 32)): Promise<number> {
       const unflushed = await drive.cutPower(seed);
@@ -68,4 +77,14 @@ export const openLoopDisk = async (path: string, kind: FileSystem, bytes: number
       return unflushed;
     },
   };
+};
+
+/** A small one that ends with the test. */
+export const testDisk = async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), 'shoal-loop-'));
+  t.teardown(() => rmSync(folder, { recursive: true }));
+  const path = join(folder, 'disk');
+  const disk = await openLoopDisk(path, 'ext4', 256 * MiB);
+  t.teardown(disk.unmount);
+  return { path, disk };
 };

@@ -66,7 +66,9 @@ export const grayFaults = (world: NemesisWorld, hold: (draw: Prng) => Promise<vo
     await Promise.all([
       expect(`${host.name} is not ready`, async () => {
         const { status, body, error } = await get(host, '/cluster/v1/ready');
-        return [status === 503 || (status === 0 && lacksPage(host)), `${status} ${error || body}`];
+        const stack = status === 0 ? textOf(`/proc/${host.pid}/stack`).match(/\w+(?=\+)/g) : null;
+        const seen = `${status} ${error || body}${stack ? `, in ${stack.join(' < ')}` : ''}`;
+        return [status === 503 || (status === 0 && lacksPage(host)), seen];
       }),
       expectFinding(['HOST_SICK'], [host], () => lacksPage(host)),
       expect(

@@ -1,20 +1,15 @@
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
 import { writeFileAtomic } from '../../agent/base/atomic-file.ts';
 import { openGuard } from '../../agent/hypervisor/guard.ts';
-import { MiB, secondMs } from '../../proto/units.ts';
-import { loopDisksMissing, openLoopDisk } from '../agents/loop-disk.ts';
+import { secondMs } from '../../proto/units.ts';
+import { loopDisksMissing, testDisk } from '../agents/loop-disk.ts';
 import { skipIf } from '../skip.ts';
 
 skipIf(test, loopDisksMissing())('renewing permits does not wait for a hung disk', async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), 'shoal-loop-'));
-  t.teardown(() => rmSync(folder, { recursive: true }));
-  const path = join(folder, 'disk');
-  const disk = await openLoopDisk(path, 'ext4', 256 * MiB);
-  t.teardown(disk.unmount);
+  const { path, disk } = await testDisk(t);
   mkdirSync(join(path, 'machines'));
   const guard = openGuard({}, join(path, 'machines'));
   const write = () => writeFileAtomic(join(path, 'file'), '');

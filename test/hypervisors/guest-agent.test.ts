@@ -1,5 +1,6 @@
 /** The host's side of the guest agent, against a scripted guest on real pipes. */
 import { closeSync, existsSync, mkdtempSync, openSync, rmSync, writeSync } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
 import { Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -7,8 +8,11 @@ import test from 'ava';
 import { agentAnswerReader } from '../../agent/hypervisor/qemu/agent-answers.ts';
 import { createAgentPipes } from '../../agent/hypervisor/qemu/agent-channel.ts';
 import { openGuestAgent } from '../../agent/hypervisor/qemu/guest-agent.ts';
+import { secondMs } from '../../proto/units.ts';
+import { loopDisksMissing, testDisk } from '../agents/loop-disk.ts';
 import { fakeRuntime } from '../fake/http.ts';
 import { prng } from '../sim/prng.ts';
+import { skipIf } from '../skip.ts';
 import { until } from '../until.ts';
 
 test('answers: any bytes give bounded, printable answers, and the delimiter recovers from them', (t) => {
@@ -44,8 +48,8 @@ test('answers: any bytes give bounded, printable answers, and the delimiter reco
 });
 
 /** `script` may answer a command in the guest's place. Timers fire only by `fire`. */
-const withGuest = async (t, script = (_command, _guest) => false) => {
-  const folder = mkdtempSync(join(tmpdir(), 'shoal-agent-'));
+const withGuest = async (t, script = (_command, _guest) => false, parent = tmpdir()) => {
+  const folder = mkdtempSync(join(parent, 'shoal-agent-'));
   await createAgentPipes(folder);
   const [input, output] = ['agent.in', 'agent.out'].map((name) => openSync(join(folder, name), 'r+'));
   const socket = new Socket({ fd: input, writable: false }).setEncoding('latin1');
@@ -137,4 +141,19 @@ test('a silent guest costs all waiting callers one timeout, and queues no passwo
   await fire(10_000);
   await Promise.all(freezes);
   t.deepEqual(guest.heard, ['guest-sync-delimited']);
+});
+
+skipIf(test.serial, loopDisksMissing())('a hung disk under the pipes does not block the agent', async (t) => {
+  const { path, disk } = await testDisk(t);
+  const { agent, guest, fire } = await withGuest(t, () => true, path);
+  // A write to a pipe changes its inode's time, so the inode must be read again.
+  await disk.dropBlocks();
+  await disk.hang(20 * secondMs);
+  const writing = writeFile(join(path, 'file'), '', { flush: true });
+  const pinging = agent.ping();
+  await until('the question', () => guest.heard.length > 0);
+  await fire(10_000);
+  await disk.set('well');
+  t.false(await pinging);
+  await t.notThrowsAsync(writing, 'the hang has not run out');
 });

@@ -4,9 +4,10 @@
  * with `guest-sync-delimited`. https://www.qemu.org/docs/master/interop/qemu-ga-ref.html
  */
 import { randomInt } from 'node:crypto';
-import { closeSync, constants, existsSync, openSync, writeSync } from 'node:fs';
+import { closeSync, constants, existsSync, openSync, write } from 'node:fs';
 import { Socket } from 'node:net';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { ShoalError } from '../../../proto/error.ts';
 import { deadline } from '../../base/deadline.ts';
 import type { Timers } from '../../runtime/ports.ts';
@@ -38,11 +39,17 @@ export interface AskOptions {
   /** The command is sent at once. Otherwise it is sent only to an agent that has just answered, and cannot surprise a slow one. */
   readonly isUnconditional?: boolean;
   /** Runs just before the command is sent. */
-  readonly beforeSending?: () => void;
+  readonly beforeSending?: () => Promise<void>;
 }
 
+const { O_NOATIME, O_NOFOLLOW, O_NONBLOCK, O_RDWR } = constants;
+const writeAsync = promisify(write);
+
+/** Updating a pipe's times can wait for a hung disk. So reads leave them alone, and writes go to the thread pool. */
 const openPipe = (folder: string, name: string): number =>
-  openSync(join(folder, name), constants.O_RDWR | constants.O_NONBLOCK | constants.O_NOFOLLOW);
+  openSync(join(folder, name), O_RDWR | O_NONBLOCK | O_NOFOLLOW | O_NOATIME);
+
+const lineOf = (command: AgentCommand): Buffer => Buffer.from(`${JSON.stringify(command)}\n`);
 
 async function* linesOf(socket: Socket): AsyncGenerator<AgentLine, never> {
   const read = agentAnswerReader();
@@ -73,17 +80,17 @@ export const askAgent = async (
   });
   open.adopt(output, (socket) => socket.destroy()).on('error', () => undefined);
   const lines = linesOf(output);
-  /** Less than PIPE_BUF, so it is written whole or not at all. */
-  const send = (message: AgentCommand, ...prefix: number[]): void => {
-    try {
-      writeSync(input, Buffer.concat([Buffer.from(prefix), Buffer.from(`${JSON.stringify(message)}\n`)]));
-    } catch (cause) {
-      throw new ShoalError('TIMEOUT', 'The guest agent does not read its channel', { cause });
-    }
-  };
-  const receive = async (withinMs: number, isWanted: (line: AgentLine) => boolean): Promise<AgentAnswer> => {
+  const exchange = async (
+    sent: Buffer,
+    withinMs: number,
+    isWanted: (line: AgentLine) => boolean,
+  ): Promise<AgentAnswer> => {
     using limit = deadline('get an answer from the guest agent', withinMs, undefined, timers.after);
     limit.signal.addEventListener('abort', () => output.destroy(limit.signal.reason));
+    // Less than PIPE_BUF, so it is written whole or not at all.
+    await writeAsync(input, sent).catch((cause: unknown) => {
+      throw new ShoalError('TIMEOUT', 'The guest agent does not read its channel', { cause });
+    });
     for (;;) {
       const { value } = await lines.next();
       if (isWanted(value)) return value.answer;
@@ -91,13 +98,13 @@ export const askAgent = async (
   };
 
   const id = randomInt(1, 2 ** 31);
-  send({ execute: 'guest-sync-delimited', arguments: { id } }, delimiter);
-  if (isUnconditional) send(command);
-  await receive(
+  const sync = lineOf({ execute: 'guest-sync-delimited', arguments: { id } });
+  const [early, late] = isUnconditional ? [lineOf(command), Buffer.of()] : [Buffer.of(), lineOf(command)];
+  await exchange(
+    Buffer.concat([Buffer.of(delimiter), sync, early]),
     agentTimeoutMs,
     ({ isDelimited, answer }) => isDelimited && 'value' in answer && answer.value === id,
   );
-  beforeSending?.();
-  if (!isUnconditional) send(command);
-  return await receive(timeoutMs, () => true);
+  await beforeSending?.();
+  return await exchange(late, timeoutMs, () => true);
 };

@@ -3,7 +3,9 @@
  * holder, a timer, a watchdog process if the agent dies or stalls, and a mark in the folder that any later agent acts on.
  * The guest agent carries out commands in order, so a thaw also undoes a freeze whose answer is late or lost.
  */
-import { existsSync, rmSync, writeFileSync } from 'node:fs';
+
+import { existsSync } from 'node:fs';
+import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { asShoalError, hasCode, ShoalError } from '../../../proto/error.ts';
 import { serial } from '../../base/serial.ts';
@@ -82,7 +84,7 @@ export const openGuestAgent = (
       }),
     );
     if ('error' in answer) log.warn('a guest has not confirmed its thaw', { machine: id, why: answer.error });
-    else rmSync(mark, { force: true });
+    else await rm(mark, { force: true });
     return 'value' in answer && typeof answer.value === 'number' && answer.value > 0;
   };
   const isFrozen = async (): Promise<boolean> => {
@@ -100,15 +102,15 @@ export const openGuestAgent = (
     if (current || !existsSync(mark) || (await obstacle())) return;
     // A thaw would run the guest's hooks once more.
     if (await isFrozen()) await sendThaw();
-    else rmSync(mark, { force: true });
+    else await rm(mark, { force: true });
   };
 
   const beginFreeze = async (): Promise<Freeze> => {
     await requireAgent();
     await recover();
     let watchdog: Watchdog | undefined;
-    const beforeSending = (): void => {
-      writeFileSync(mark, '');
+    const beforeSending = async (): Promise<void> => {
+      await writeFile(mark, '');
       watchdog = startWatchdog(folder, thawWatchdogMs, thawProgram);
     };
     try {
