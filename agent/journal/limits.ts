@@ -11,6 +11,8 @@ export const queueEventsMax = 10_000;
 export const gatherMs = 150;
 /** Blocks from other hosts within this time share one sync. Their authors have them on disk. */
 export const copySyncMs = secondMs;
+/** RocksDB's memtable. With its default of 64 MiB, an agent's memory grows for hours. */
+export const writeBufferBytes = 8 * MiB;
 /** Blocks of one append while a log is restored: at most 16 MiB. */
 export const restoreBlocksMax = 64;
 /** One append: hundreds share one fsync, more would only delay the first. */

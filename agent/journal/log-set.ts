@@ -22,7 +22,7 @@ import type { HostKey } from '../peer/host-key.ts';
 import { latestMs } from '../runtime/deletion.ts';
 import type { Clock, Log } from '../runtime/ports.ts';
 import { acceptCopy, coreSyncer, isRefusedAsCopy } from './core-files.ts';
-import { deadShareMax, logsPerHostMax, restoreBlocksMax } from './limits.ts';
+import { deadShareMax, logsPerHostMax, restoreBlocksMax, writeBufferBytes } from './limits.ts';
 import { type HostLog, isLogName, logId, openLog, signLogName } from './log.ts';
 import { readNewest } from './merge.ts';
 import { mayHaveLostBlocks, writeOwnLength } from './own-length.ts';
@@ -215,7 +215,7 @@ export const openLogSet = async (
   const start = async (known: readonly LogName[]): Promise<HostLog> => {
     const ownName = known.find((name) => name.host === self && !name.isOverflow) ?? newName();
     const others = known.filter((name) => name !== ownName);
-    storage = Hypercore.defaultStorage(coresPath);
+    storage = Hypercore.defaultStorage(coresPath, { writeBufferSize: writeBufferBytes });
     await writeNames([ownName, ...others]);
     const opened = await open(ownName, true);
     for (const name of others) await open(name, false);

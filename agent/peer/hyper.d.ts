@@ -162,7 +162,10 @@ declare module 'hypercore' {
     /** The core's key: a hash of its manifest. */
     static key(manifest: Manifest): Uint8Array;
     static discoveryKey(key: Uint8Array): Uint8Array;
-    static defaultStorage(directory: string, options?: { readonly readOnly: boolean }): CoreStorage;
+    static defaultStorage(
+      directory: string,
+      options?: { readonly readOnly?: boolean; readonly writeBufferSize?: number },
+    ): CoreStorage;
     static createCore(
       storage: CoreStorage,
       options: CoreOptions | { readonly discoveryKey: Uint8Array },

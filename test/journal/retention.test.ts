@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { readFileSync } from 'node:fs';
+import { globSync, readFileSync } from 'node:fs';
 import test from 'ava';
 import { openJournal } from '../../agent/journal/open-journal.ts';
 import { dayMs, MiB } from '../../proto/units.ts';
@@ -175,4 +175,14 @@ test('size: a flood takes bounded space on every host, is counted, and pushes no
   const { records } = await restarted.read({ limit: 1000 });
   const counted = records.reduce((sum, { detail }) => sum + (detail?.count ?? 0), 0);
   t.is(counted + records.filter(({ target }) => target === 'round 0').length, 400);
+});
+
+test('events leave memory for table files after a few MiB', async (t) => {
+  const [host] = (await startCluster(t, 1, { discovery })).hosts;
+  const journal = await journalOf(t, host, { day: 0, keep: 10 });
+  const tables = () => globSync(`${host.directory}/journal/cores/db/*.sst`).length;
+  const before = tables();
+  const noisy = () => write(journal, 'x', { noise: randomBytes(7_500).toString('base64') });
+  for (let round = 0; round < 5; round++) await Promise.all(Array.from({ length: 400 }, noisy));
+  await t.notThrowsAsync(until('a table file is written', () => tables() > before, 20_000));
 });
