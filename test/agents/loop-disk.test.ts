@@ -6,26 +6,17 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import ava from 'ava';
-import { MiB, minuteMs } from '../../proto/units.ts';
+import { minuteMs } from '../../proto/units.ts';
 import { skipIf } from '../skip.ts';
 import { until } from '../until.ts';
-import { loopDisksMissing, openLoopDisk } from './loop-disk.ts';
+import { loopDisksMissing, testDisk } from './loop-disk.ts';
 import { markProcesses, textOf } from './processes.ts';
 
 const test = skipIf(ava.serial, loopDisksMissing());
 
-const open = async (t, kind) => {
-  const folder = mkdtempSync(join(tmpdir(), 'shoal-loop-'));
-  t.teardown(() => rmSync(folder, { recursive: true }));
-  const path = join(folder, 'disk');
-  const disk = await openLoopDisk(path, kind, 320 * MiB);
-  t.teardown(disk.unmount);
-  return { disk, path };
-};
-
 for (const kind of ['ext4', 'xfs'])
   test(`a power cut of ${kind} keeps what was synced and loses the rest`, async (t) => {
-    const { disk, path } = await open(t, kind);
+    const { disk, path } = await testDisk(t, kind);
     writeFileSync(join(path, 'file'), 'synced', { flush: true });
     writeFileSync(join(path, 'file'), 'CACHED', { flag: 'r+' });
     await disk.cutPower();
@@ -33,7 +24,7 @@ for (const kind of ['ext4', 'xfs'])
   });
 
 test('a power cut in a flush keeps, drops and tears writes, and leaves the flushed ones', async (t) => {
-  const { disk, path } = await open(t, 'ext4');
+  const { disk, path } = await testDisk(t, 'ext4');
   const [file, pages] = [join(path, 'file'), 64];
   writeFileSync(file, Buffer.alloc(2 * pages * 4_096, 'a'), { flush: true });
   const handle = await openFile(file, 'r+');
@@ -52,7 +43,7 @@ test('a power cut in a flush keeps, drops and tears writes, and leaves the flush
 });
 
 test('a slow disk delays a sync, a hung one holds it until it is well, and a hang ends in errors by itself', async (t) => {
-  const { disk, path } = await open(t, 'ext4');
+  const { disk, path } = await testDisk(t, 'ext4');
   const sync = () => writeFile(join(path, 'file'), 'bytes', { flush: true });
   await disk.set('slow');
   t.is(await Promise.race([sync(), sleep(300, 'waits')]), 'waits');

@@ -79,12 +79,12 @@ export const openLoopDisk = async (path: string, kind: FileSystem, bytes: number
   };
 };
 
-/** A small one that ends with the test. */
-export const testDisk = async (t) => {
+/** A small loop disk that is removed after the test. */
+export const testDisk = async (t, kind: FileSystem = 'ext4') => {
   const folder = mkdtempSync(join(tmpdir(), 'shoal-loop-'));
   t.teardown(() => rmSync(folder, { recursive: true }));
   const path = join(folder, 'disk');
-  const disk = await openLoopDisk(path, 'ext4', 256 * MiB);
+  const disk = await openLoopDisk(path, kind, 320 * MiB);
   t.teardown(disk.unmount);
   return { path, disk };
 };
