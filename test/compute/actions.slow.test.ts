@@ -3,10 +3,8 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { GiB } from '../../proto/units.ts';
-import { cache } from '../guest/cache.ts';
 import { guestImage } from '../guest/guest.ts';
-import { findKernel } from '../guest/kernel.ts';
-import { kernelPackage, unpacked } from '../guest/packages.ts';
+import { guestKernel } from '../guest/kernel.ts';
 import { run } from '../guest/run.ts';
 import { buildInitrd } from '../guest/tree.ts';
 import { machinesDirectory, openDriver, runInGuest, withQemu } from '../hypervisors/real-qemu.ts';
@@ -67,7 +65,7 @@ withQemu(
   'a q35 guest gets another NIC model, its kernel from images, its swap, and a hot-plugged NIC',
   async (t) => {
     const { cloud, host, driver, scratch, user, guest, greeted, start } = await withDriver(t);
-    const kernel = await findKernel(await unpacked(join(cache, 'packages'), await kernelPackage()));
+    const kernel = await guestKernel();
     await buildInitrd(kernel, join(scratch, 'initrd'), join(scratch, 'initrd.gz'));
     const properties = {
       hw_machine_type: 'q35',

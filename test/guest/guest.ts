@@ -12,8 +12,8 @@ import { copyFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { cache, cachedImage } from './cache.ts';
 import { buildDisk } from './disk.ts';
-import { findKernel } from './kernel.ts';
-import { kernelPackage, unpacked } from './packages.ts';
+import { guestKernel } from './kernel.ts';
+import { unpacked } from './packages.ts';
 import { addGuestAgent, buildInitrd, buildRoot, packRoot } from './tree.ts';
 
 /** The image's path. Builds it when the cache has none of this recipe; throws an error that names what is missing. */
@@ -21,7 +21,7 @@ export const guestImage = (tell: (line: string) => void = () => undefined): Prom
   cachedImage(/^(?!.*debian)/, tell, async (work, image) => {
     const packages = join(cache, 'packages');
     tell('fetching the kernel, busybox and the guest agent');
-    const kernel = await findKernel(await unpacked(packages, await kernelPackage()));
+    const kernel = await guestKernel();
     const busybox = await unpacked(packages, 'busybox');
     tell(`building with kernel ${kernel.version}`);
     const root = join(work, 'root');

@@ -1,7 +1,9 @@
 /** A kernel package's image and modules. Debian 13 has them under usr/, compresses the modules, and builds more in. */
-import { existsSync } from 'node:fs';
+import { existsSync, globSync } from 'node:fs';
 import { readdir, readFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
+import { cache } from './cache.ts';
+import { kernelPackage, unpacked } from './packages.ts';
 import { run } from './run.ts';
 
 export interface Kernel {
@@ -19,6 +21,16 @@ export const findKernel = async (folder: string): Promise<Kernel> => {
     image: join(folder, 'boot', `vmlinuz-${version}`),
     modules: join(parent, version, 'kernel'),
   };
+};
+
+/**
+ * The guests' kernel, which is downloaded once. A newer package does not replace it, because cached images hold its
+ * modules and tests have no network.
+ */
+export const guestKernel = async (): Promise<Kernel> => {
+  const packages = join(cache, 'packages');
+  const cached = globSync('linux-image-*-cloud-amd64', { cwd: packages }).sort().at(-1);
+  return findKernel(await unpacked(packages, cached ?? (await kernelPackage())));
 };
 
 /** The kernel takes - and _ in a module's name for the same. */

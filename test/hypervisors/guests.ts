@@ -6,8 +6,8 @@ import { basename, join } from 'node:path';
 import { cache } from '../guest/cache.ts';
 import { buildDisk } from '../guest/disk.ts';
 import { guestImage } from '../guest/guest.ts';
-import { copyModules, findKernel } from '../guest/kernel.ts';
-import { kernelPackage, unpacked } from '../guest/packages.ts';
+import { copyModules, guestKernel } from '../guest/kernel.ts';
+import { unpacked } from '../guest/packages.ts';
 import { run } from '../guest/run.ts';
 import { buildInitrd, buildRoot, packRoot } from '../guest/tree.ts';
 
@@ -98,7 +98,7 @@ export const guestFor = async (driver: keyof typeof builders): Promise<string> =
   const work = await mkdtemp(join(cache, 'work-'));
   try {
     const [packages, root] = [join(cache, 'packages'), join(work, 'root')];
-    const kernel = await findKernel(await unpacked(packages, await kernelPackage()));
+    const kernel = await guestKernel();
     await buildRoot(kernel, await unpacked(packages, 'busybox'), root);
     await replaceIn(`${root}/etc/inittab`, 'ttyS0', consoles[driver]);
     await builders[driver](root, work, join(work, 'image'), kernel);

@@ -9,11 +9,12 @@
 
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
-import { mkdir, mkdtemp, readdir, rename, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { cache } from '../guest/cache.ts';
 import { emulationOptions } from '../guest/disk.ts';
-import { kernelPackage, unpacked } from '../guest/packages.ts';
+import { guestKernel } from '../guest/kernel.ts';
+import { unpacked } from '../guest/packages.ts';
 import { run } from '../guest/run.ts';
 import { lacking } from '../skip.ts';
 
@@ -75,11 +76,7 @@ export const secureGuestImage = async (loader: 'signed' | 'unsigned' = 'signed')
     await fetch('grub-efi-amd64-signed'),
     'usr/lib/grub/x86_64-efi-signed/grubx64.efi.signed',
   );
-  const boot = join(await fetch(await kernelPackage()), 'boot');
-  const kernel = join(
-    boot,
-    (await readdir(boot)).find((name) => name.startsWith('vmlinuz')),
-  );
+  const { image: kernel } = await guestKernel();
   await mkdir(cache, { recursive: true });
   const work = await mkdtemp(join(cache, 'work-'));
   try {

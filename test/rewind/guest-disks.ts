@@ -2,16 +2,12 @@
 import { cp, mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { mustRun } from '../backup/served-volume.ts';
-import { cache } from '../guest/cache.ts';
 import { emulationOptions } from '../guest/disk.ts';
-import { findKernel } from '../guest/kernel.ts';
-import { kernelPackage, unpacked } from '../guest/packages.ts';
+import { guestKernel } from '../guest/kernel.ts';
 
 /** The variables that give libguestfs the test guest's kernel, because a container has none installed. */
 export const kernelVariables = async (folder) => {
-  const { image, version, modules } = await findKernel(
-    await unpacked(join(cache, 'packages'), await kernelPackage()),
-  );
+  const { image, version, modules } = await guestKernel();
   const copy = join(folder, 'lib/modules', version);
   await cp(dirname(modules), copy, { recursive: true });
   await mustRun('/sbin/depmod', ['-b', folder, version]);
