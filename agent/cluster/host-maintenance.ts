@@ -6,7 +6,7 @@ import type { HostId } from '../../proto/ids.ts';
 import type { HostMoves } from '../../proto/rest/cluster/host.ts';
 import type { Health } from '../../proto/rest/cluster/upkeep.ts';
 import { secondMs } from '../../proto/units.ts';
-import type { HostUpkeep } from '../compute/port.ts';
+import { type HostUpkeep, maintenanceConflict } from '../compute/port.ts';
 import type { Member, Members } from '../membership/port.ts';
 import type { RingOperator } from '../ring/ring-operator.ts';
 import type { Timers } from '../runtime/ports.ts';
@@ -131,14 +131,20 @@ export const beginMaintenance = async (
   { hostId, name }: Member,
   by: string,
 ): Promise<void> => {
-  const refuse = (why: string | undefined): void => {
-    if (why) throw new ShoalError('CONFLICT', `Cannot put host ${name} into maintenance: ${why}`);
+  const hasBegun = async (): Promise<boolean> => {
+    // Without a quorum the register cannot be read, and health gives the better reason.
+    const held = parts.maintenance.current() && (await parts.maintenance.refresh());
+    if (held && held.hostId !== hostId) throw maintenanceConflict(parts.members, hostId, held);
+    return Boolean(held);
   };
-  // Without a quorum the register cannot be read, and health gives the better reason.
-  const held = parts.maintenance.current() && (await parts.maintenance.refresh());
-  if (!held) {
-    refuse((await whyUnwell(parts, hostId, looksMax)) ?? whyNeeded(parts, hostId));
-    refuse(await whyNoRoom(parts, hostId));
+  if (!(await hasBegun())) {
+    const why =
+      (await whyUnwell(parts, hostId, looksMax)) ??
+      whyNeeded(parts, hostId) ??
+      (await whyNoRoom(parts, hostId));
+    // A maintenance that began during these checks makes them fail, and is then the real reason.
+    if (why && !(await hasBegun()))
+      throw new ShoalError('CONFLICT', `Cannot put host ${name} into maintenance: ${why}`);
   }
   await parts.maintenance.begin(hostId, by);
 };

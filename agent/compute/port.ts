@@ -123,6 +123,7 @@ export interface ServerRewinds {
 // What needs no running Compute: its kinds of records, its part of a restore into an empty cluster, and its settings.
 export { chunkUser } from './image/base-images.ts';
 export { machineExports } from './machine/machine-disks.ts';
+export { maintenanceConflict } from './place/maintenance.ts';
 // Pure readers of a record, which may be a saved one.
 export { hasLocalDisks } from './record/disks.ts';
 export { asDrillCopy, drillCheckOf } from './record/drill.ts';

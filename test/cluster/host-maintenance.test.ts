@@ -7,13 +7,22 @@ const owners = (zones) => [...zones].map((zone, at) => ({ hostId: 'abcdef'[at], 
 const ec = (data, parity) => ({ name: `ec-${data}-${parity}`, data, parity });
 
 /** The refusal for host a of a, b and c, or "begun". Each look at health takes the next list of `looks`. */
-const ask = ({ looks = [[]], need = undefined, codes = [], unplaceable = [], away = '' }) => {
+const ask = ({
+  looks = [[]],
+  need = undefined,
+  codes = [],
+  unplaceable = [],
+  away = '',
+  heldBy = () => '',
+}) => {
   let isBegun = false;
+  const current = () => heldBy() && { hostId: heldBy() };
   const parts = {
-    members: { isReachable: (host) => host !== away },
+    members: { isReachable: (host) => host !== away, get: (name) => ({ name }) },
     layout: { describe: () => ({ members: owners('xyz') }), needOf: () => need },
     maintenance: {
-      current() {},
+      current,
+      refresh: async () => current(),
       unplaceableOn: async () => unplaceable,
       begin: async () => (isBegun = true),
     },
@@ -37,6 +46,19 @@ test('maintenance: it is refused if the cluster cannot spare the host', async (t
     await ask({ unplaceable: [{ server: { name: 'db' }, reasons: 'full' }] }),
     /no room for 1 server: "db"/,
   );
+});
+
+test('maintenance: one that began during the checks is the reason for the refusal, unless it is the same', async (t) => {
+  const race = (winner) => {
+    const looks = [[], []];
+    return ask({ looks, need: 'two voters', heldBy: () => looks.length === 1 && winner });
+  };
+  t.regex(await race('b'), /b is in maintenance/);
+  t.is(await race('a'), 'begun');
+});
+
+test('maintenance: it does not begin unchecked because that of another host ends just then', async (t) => {
+  t.regex(await ask({ looks: [[about('HOST_DEAD', 'b')]], heldBy: () => 'b' }), /b is in maintenance/);
 });
 
 test('maintenance: its own trouble, a host outside the layout and a moment of repair do not refuse it', async (t) => {

@@ -43,6 +43,18 @@ const changedMethod = 'compute.maintenanceChanged';
 const refreshPeriodMs = 20 * secondMs;
 const noticeTimeoutMs = 2 * secondMs;
 
+export const maintenanceConflict = (
+  members: Members,
+  hostId: HostId,
+  held: MaintenanceRecord,
+): ShoalError => {
+  const [name, other] = [hostId, held.hostId].map((id) => members.get(id)?.name);
+  return new ShoalError(
+    'CONFLICT',
+    `Cannot put host ${name} into maintenance: ${other} is in maintenance. End that first with "shoal host maintain ${other} --end"`,
+  );
+};
+
 export const openMaintenance = ({ runtime, rpc, members, formats, fleet }: MaintenanceParts): Maintenance => {
   const listeners: (() => void)[] = [];
   let copy: { readonly record: MaintenanceRecord | undefined; readonly read: number } = {
@@ -92,11 +104,7 @@ export const openMaintenance = ({ runtime, rpc, members, formats, fleet }: Maint
         const held = ofMember(known.maintenance);
         if (!held) return { ...known, maintenance };
         if (held.hostId === hostId) return known;
-        const [name, other] = [hostId, held.hostId].map((id) => members.get(id)?.name);
-        throw new ShoalError(
-          'CONFLICT',
-          `Cannot put host ${name} into maintenance: ${other} is in maintenance. End that first with "shoal host maintain ${other} --end"`,
-        );
+        throw maintenanceConflict(members, hostId, held);
       });
     },
     end: (hostId) =>
