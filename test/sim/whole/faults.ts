@@ -248,6 +248,7 @@ export const harm = (cloud: Cloud, kind: string, box: Box, random, site) => {
   cloud.faultsChangedMs = world.nowMs();
   cloud.hasLost ||= kind in losses;
   cloud.wasSick ||= sicknesses.includes(kind);
+  cloud.hadStorm ||= kind === 'storm';
   const end = all[kind](box, random, site);
   return () => {
     if (isOver) return;

@@ -1,7 +1,8 @@
 /** The end of a run: the law Kept for all that is left, and then Tidy. Deleting everything leaves no row, body, chunk, port or quota in use. */
 
 import { sub } from '../../../../agent/store/namespace.ts';
-import { listGroups } from '../../../../agent/table/storage/row-store.ts';
+import { partitionOfKey } from '../../../../agent/table/storage/keys.ts';
+import { listGroups, scanGroup } from '../../../../agent/table/storage/row-store.ts';
 import { minuteMs } from '../../../../proto/units.ts';
 import { bodiesIn } from '../../../table/bodies.ts';
 import { admin } from '../site.ts';
@@ -96,6 +97,21 @@ export const liveRows = ({ boxes }) => {
   return counts;
 };
 
+/** True if the only chunks with references are those of one version of one disk. */
+const isOneDiskVersionLeft = ({ boxes }) => {
+  const users = new Set<string>();
+  for (const { rows } of boxes) {
+    const reader = sub(rows.writer, 'tables');
+    for (const { key, record } of listGroups(reader, undefined, Infinity)) {
+      if (!record.table.includes('chunk-ref') || record.rows === 0) continue;
+      const place = { partition: partitionOfKey(key), group: key.subarray(3) };
+      const all = { from: new Uint8Array(), to: null, limit: Infinity, values: true };
+      for (const { sortKey } of scanGroup(reader, place, all).rows) users.add(sortKey);
+    }
+  }
+  return users.size === 1 && users.values().every((user) => user.startsWith('disk:'));
+};
+
 /**
  * Those of the cluster, of projects and users, of the external network, and of history. Any other must be empty. Chunks
  * are collected once `chunk-ref` has no row for them, which the scenario `cluster` checks.
@@ -152,8 +168,10 @@ export const checkTidy = async (cloud) => {
   if (cloud.world.seed % 3 !== 0) return;
   const tablesLeft = () => Object.keys(liveRows(site)).filter((table) => !isLasting(table));
   await untilNone('the rows', tablesLeft).catch(async (error) => {
-    // A host that could not write has not noted what it failed to release. The manual promises those 20 minutes after this command.
-    if (!cloud.wasSick || !tablesLeft().every((table) => table.includes('chunk-ref'))) throw error;
+    // A host that could not write has not noted what it failed to release, and a storm can delay a fenced writer's
+    // references until after their sweep. The manual promises those 20 minutes after this command.
+    const mayHaveOrphans = cloud.wasSick || (cloud.hadStorm && isOneDiskVersionLeft(site));
+    if (!mayHaveOrphans || !tablesLeft().every((table) => table.includes('chunk-ref'))) throw error;
     await site.operate('POST', '/repair', {});
     await untilNone('the orphaned references', tablesLeft, { withinMs: 25 * minuteMs });
   });
