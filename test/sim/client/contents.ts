@@ -178,8 +178,12 @@ export const contents = (world: World, kinds: number, watch: ContentsWatch): Con
       const dawdle = async (): Promise<void> => {
         await new Promise<void>((resolve) => world.after(slowMs, resolve));
         await content.claim(user, claim);
-        if (!claimed.has(user) && !watch.isOff(host))
+        if (claimed.has(user)) return;
+        if (!watch.isOff(host))
           world.fail(new Error(`${where} was at ${user} when its references were given back`));
+        // A removed host cannot write the row that would acknowledge this upload, so the judge's verdict stands.
+        world.tell(where, 'was removed during', user);
+        await new Promise(() => {});
       };
       /** As `chunk/gc/claimed.ts`: a caller that lives says that it is done. Half of those whose row stands never hear of that. */
       const over = async (isKnown: boolean): Promise<void> => {
