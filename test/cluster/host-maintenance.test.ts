@@ -57,7 +57,8 @@ test('maintenance: one that began during the checks is the reason for the refusa
   t.is(await race('a'), 'begun');
 });
 
-test('maintenance: it does not begin unchecked because that of another host ends just then', async (t) => {
+test('maintenance: once it has seen another host in maintenance, it does not try to begin', async (t) => {
+  // This rig's `begin` always succeeds, as the real one would if b's maintenance ended just before it.
   t.regex(await ask({ looks: [[about('HOST_DEAD', 'b')]], heldBy: () => 'b' }), /b is in maintenance/);
 });
 
