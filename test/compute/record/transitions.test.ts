@@ -197,3 +197,8 @@ test('numbers in metadata count only if they are whole and in range', (t) => {
   t.like(factsOfVolume({ min_ram: '512', min_disk: '2G' }), { minRamMiB: 512, minDiskGiB: 0 });
   t.is(factsOfVolume({ min_ram: '-1' }).minRamMiB, 0);
 });
+
+test("an image's properties are cut to 255 characters only if all together exceed 64 KiB", (t) => {
+  const kept = (length) => factsOfVolume({ note: 'x'.repeat(length) }).properties.note.length;
+  t.deepEqual([65_000, 66_000].map(kept), [65_000, 255]);
+});
