@@ -11,7 +11,7 @@ import { antiEntropy } from '../../agent/table/sync/anti-entropy.ts';
 import { healer } from '../../agent/table/sync/healer.ts';
 import { tableSyncer } from '../../agent/table/sync/syncer.ts';
 import { steadyClock, steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
-import { a, b, c, failing, openOwners, register, written } from './owner-rig.ts';
+import { a, b, c, failing, many, openOwners, register, written } from './owner-rig.ts';
 
 useVirtualTime(test);
 const { sleep } = steadyTimers;
@@ -198,3 +198,20 @@ test('an empty store answers for nothing until its life is known, and for shared
   await restored.then(() => whole.restore(signal));
   t.deepEqual([lives, whole.isWhole, world.known.listeners.size], [[2, 2], true, 0]);
 });
+
+for (const count of [0, 20])
+  test(`a copy adopts no cutoff while a register is refused, with ${count} other rows that differ`, async (t) => {
+    const [mine, theirs] = openOwners();
+    await mine.write({ x: register(0, 9) }, 'r');
+    await theirs.write({ x: register(2) }, 'r');
+    await mine.write(many(count, written(30)));
+    await theirs.write(many(count, written(20)));
+    await theirs.raise(10);
+    const { fetch } = theirs.own;
+    theirs.own.fetch = async (ask) => {
+      const answer = fetch(ask);
+      if (answer.rows[0].table !== 'r') await sleep(1);
+      return answer;
+    };
+    await t.throwsAsync(healer(mine).copy(b, 0, signal), { code: 'BUSY' });
+  });

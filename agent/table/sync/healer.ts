@@ -273,7 +273,8 @@ export const healer = (world: HealerWorld): Healer => {
               .filter(([key, mark]) => Buffer.compare(mark, to.get(key) ?? noMark) !== 0)
               .map(([key]) => key);
           await adoption.forget(partition, keysNotIn(mine, theirs), theirs, ahead);
-          left += (await pull(peer, partition, keysNotIn(theirs, mine), ahead)).length;
+          const refused = await pull(peer, partition, keysNotIn(theirs, mine), ahead);
+          left += refused.length;
         };
         await mapLimit(
           await differingLeaves(peer, partition, ahead),
