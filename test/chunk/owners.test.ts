@@ -117,6 +117,17 @@ test('read: the next owner is asked when one fails or is slow, and the next read
   }
 });
 
+test('read: a stripe is not lost while the disk with its local fragment does not answer', async (t) => {
+  for (const [local, expected] of [
+    ['BUSY', 'UNREACHABLE'],
+    ['DAMAGED', 'DAMAGED'],
+  ]) {
+    const { parts, stripe } = among({ a: 0, b: 10, c: 'NOT_FOUND' });
+    parts.fragments.read = () => fail(local);
+    await t.throwsAsync(stripe.anywhere(id, signal), { code: expected });
+  }
+});
+
 test('repair: it waits longer than a read before it asks another, and takes a hint', async (t) => {
   for (const [kind, owners, hint, expected] of [
     ['copy', 'abc', 'a', ['5', 4 * hedgeMs + 10, 'b c -b']],

@@ -115,12 +115,13 @@ export const getStripe = ({
   const here = async (
     stripe: ChunkId,
     hold: Hold,
+    failures: unknown[],
     indexes: readonly number[] = ring.dueOf(stripe, ring.self),
   ): Promise<Map<number, Fragment>> => {
     const found = new Map<number, Fragment>();
     for (const index of indexes) {
       const name = fragmentName(stripe, index);
-      const file = await fragments.read(name, buffers).catch(() => undefined);
+      const file = await fragments.read(name, buffers).catch((thrown: unknown) => void failures.push(thrown));
       const fragment = file && fragmentIn(name, hold(file));
       if (fragment) found.set(index, fragment);
     }
@@ -135,7 +136,8 @@ export const getStripe = ({
     hold: Hold,
   ): Promise<Map<number, Fragment>> => {
     const { data } = knownCode(stripe);
-    const found = await here(stripe, hold);
+    const localFailures: unknown[] = [];
+    const found = await here(stripe, hold, localFailures);
     const asked = new Set<string>();
     const failures: unknown[] = [];
     const stop = new AbortController();
@@ -188,13 +190,16 @@ export const getStripe = ({
       }
       while (found.size + running < data && startNext());
       if (running > 0) return;
+      // A local disk that does not answer may hold a fragment, but must not end the search early.
+      if (isWide) failures.push(...localFailures);
       const verdict = nowhere(stripe, failures, ring.owners(ring.partitionOf(stripe)).length);
       if (isWide || !hasCode(verdict, 'DAMAGED')) outcome.reject(verdict);
       else widen().catch(outcome.reject);
     };
     const widen = async (): Promise<void> => {
       isWide = true;
-      for (const [index, fragment] of await here(stripe, hold, indexesOf(stripe))) found.set(index, fragment);
+      for (const [index, fragment] of await here(stripe, hold, localFailures, indexesOf(stripe)))
+        found.set(index, fragment);
       if (!over) look();
     };
     signal.addEventListener('abort', abort, { once: true });
