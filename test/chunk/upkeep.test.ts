@@ -83,7 +83,9 @@ test('repair: the queue is ranked by the copies that answer, and is stuck until 
   t.deepEqual([await turn(), queue.counts.missing, await turn()], [0, 0, 1_000]);
   t.is(mender.bytesPerSecond, (2 * repairBatchMax * 100) / 4);
   await queue.done([...failing]);
-  t.is(mender.stuckMs, 0);
+  t.deepEqual([mender.stuckMs, await turn()], [0, 0]);
+  await queue.add([...failing], 'damaged');
+  t.is(await turn(), 1_000, 'the earlier failures no longer count');
 });
 
 test('repair status: what is left is estimated from repaired chunks, else from held ones, else from the largest', (t) => {

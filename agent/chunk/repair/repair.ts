@@ -179,6 +179,8 @@ export const repair = (parts: RepairParts): Repair => {
           continue;
         }
         const ids = queue.due(repairBatchMax);
+        // Reads repair chunks too, and can empty the queue.
+        if (queue.counts.missing + queue.counts.damaged === 0) stuckSinceMs = undefined;
         if (ids.length === 0) return;
         const outcomes = await mend(ids, signal);
         const done: ChunkId[] = [];
