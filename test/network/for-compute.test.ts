@@ -186,6 +186,8 @@ test('a host needs the physical networks of a server, and WireGuard for its encr
   t.is(await fitting([], true), 'full,plain');
   t.is(await fitting([wire], false, true), 'full,plain');
   t.is(await fitting([wire, overlay], false, true), 'full');
+  t.is(await fitting([wire, wire, overlay], false, true), 'full');
+  t.is(await fitting([wire, wire], false, true), 'full,plain');
   t.is(await fitting([wire, other]), '');
   await publish('full');
   t.is(await fitting([overlay], true, true), 'full,plain');

@@ -30,7 +30,7 @@ export const hostFilter = async (
   const needed = [...own, ...external.filter((segment) => hosts.some((host) => canCarry(host, segment)))];
   // Nor should a lack of WireGuard on all hosts, as after a restore.
   const needsWireguard =
-    own.length < new Set(networkIds).size && hosts.some(({ wireguard }) => wireguard && !wireguard.isUnable);
+    own.length < networkIds.length && hosts.some(({ wireguard }) => wireguard && !wireguard.isUnable);
   return (id) => {
     const host = hosts.find(({ hostId }) => hostId === id);
     if (needsDataPlane && !host?.tunnel) return false;
