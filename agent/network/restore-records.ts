@@ -19,7 +19,7 @@ import { forwardingsOf, keepForwardings } from './model/forwardings.ts';
 import { isGrantedByName } from './model/grants.ts';
 import { isGatewayPort, isHostPort, isServerPort } from './model/port-kinds.ts';
 import type { FloatingIpRecord, PortRecord } from './records.ts';
-import { unbound } from './resources/port-records.ts';
+import { removePort, unbound } from './resources/port-records.ts';
 import { defaultKey, defaultName } from './resources/security-groups.ts';
 import { keyOf as segmentKey } from './resources/segments.ts';
 import type { Transaction } from './store/port.ts';
@@ -49,7 +49,11 @@ const checkPort = async (
 };
 
 const checkFloatingIp = async (tx: Transaction, ip: FloatingIpRecord): Promise<Verdict<FloatingIpRecord>> => {
-  if ((await ports.require(tx, ip.externalPortId)).fixedIps.length === 0) return 'its address was released';
+  const external = await ports.require(tx, ip.externalPortId);
+  if (external.fixedIps.length === 0) {
+    await removePort(tx, external);
+    return 'its address was released';
+  }
   const portIds = (ip.association ? [ip.association] : forwardingsOf(ip)).map(({ portId }) => portId);
   const inside = await ports.getMany(tx, portIds);
   const hasAddress = ({ portId, fixedAddress }: Omit<FloatingIpSpec, 'address'>): boolean =>

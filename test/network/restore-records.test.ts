@@ -5,6 +5,7 @@ import { repairRecords } from '../../agent/flow/repair-records.ts';
 import { RestoreDraft } from '../../agent/flow/restore-draft.ts';
 import { mapExternalNetworks } from '../../agent/network/map-external.ts';
 import { networks, subnets } from '../../agent/network/model/collections.ts';
+import { deleteNetwork } from '../../agent/network/resources/networks.ts';
 import { ensureDefaultGroup } from '../../agent/network/resources/security-groups.ts';
 import { networkRepairs } from '../../agent/network/restore-records.ts';
 import { shardOf } from '../../agent/table/transaction/keys.ts';
@@ -185,4 +186,17 @@ test("an external network's subnets map to the equal ones of another site, and t
   t.deepEqual([new Set(networkIdsOf('vm')), networkIdsOf('other')], [new Set([saved.id]), []]);
   t.deepEqual(['old', 'new'].filter(await hostFilter([saved.id])), ['new']);
   t.deepEqual(['old', 'new'].filter(await hostFilter([])), ['old', 'new']);
+});
+
+test('a floating IP that a restore drops leaves no port, and its network can be deleted', async (t) => {
+  const net = await startRequests(t);
+  const external = await net.outside();
+  await net.create('floatingip', { floating_network_id: external.id });
+  const draft = await draftOf(net, () => true);
+  // As after a promotion to a site with no free address, or when a newer port has the address.
+  for (const { row } of draft.list('network.port')) row.fixedIps = [];
+  await repair(draft);
+  t.is(draft.list('network.floatingip').length, 0);
+  const tx = draft.transaction('network');
+  await t.notThrowsAsync(deleteNetwork(tx, await networks.require(tx, external.id), { isAdmin: true }));
 });
