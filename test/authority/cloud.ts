@@ -18,7 +18,8 @@ import { recordingRuntime } from '../peer/cluster.ts';
 import { takePorts } from '../ports.ts';
 import { until } from '../until.ts';
 
-const connections = new Agent({ keepAlive: true });
+// Without a timeout, an idle connection can be reused just as the server closes it.
+const connections = new Agent({ keepAlive: true, timeout: 5_000 });
 
 const exchange = (url, method, headers, body) =>
   new Promise((resolve, reject) => {

@@ -108,7 +108,7 @@ test('a tree is created in one call, reaches the data plane, and is deleted with
   );
 });
 
-test('statuses follow the reports, and nothing is pending for ever', async (t) => {
+test.serial('statuses follow the reports, and nothing is pending for ever', async (t) => {
   const { net, ok, tree, report } = await start(t);
   const { id, pools, listeners } = await tree();
   const [first, second] = pools[0].members;
@@ -136,6 +136,8 @@ test('statuses follow the reports, and nothing is pending for ever', async (t) =
   await ok(`PUT /loadbalancers/${id}`, { loadbalancer: { admin_state_up: false } });
   t.is((await ok(`GET /listeners/${listeners[0].id}`)).operating_status, 'OFFLINE');
   const laterMs = net.runtime.clock.wallMs() + pendingMsMax + 1;
+  const { wallMs } = net.runtime.clock;
+  t.teardown(() => Object.assign(net.runtime.clock, { wallMs }));
   net.runtime.clock.wallMs = () => laterMs;
   t.is(await statuses('provisioning'), 'ERROR ACTIVE ACTIVE ACTIVE');
 });
