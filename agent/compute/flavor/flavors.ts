@@ -75,9 +75,11 @@ export const openFlavors = (
 ): Flavors => {
   const { flavors, flavorNames } = records;
   const missing = (id: string): ShoalError => new ShoalError('NOT_FOUND', `Flavor ${id} could not be found.`);
+  const idTaken = (id: string): ShoalError =>
+    new ShoalError('CONFLICT', `Flavor with ID ${id} already exists.`);
 
-  /** The name first: a flavor that stands has its name; a name that a killed agent left is taken over. */
-  const create = async (flavor: Flavor): Promise<Flavor> => {
+  /** Idempotent. The name first: a flavor that stands has its name; a name that a killed agent left is taken over. */
+  const ensure = async (flavor: Flavor): Promise<Flavor> => {
     await flavorNames.change(flavorPartition, flavor.name, (current) => current ?? { id: flavor.id });
     const holder = await flavorNames.get(flavorPartition, flavor.name);
     if (holder?.id !== flavor.id) {
@@ -86,20 +88,19 @@ export const openFlavors = (
       await flavorNames.change(flavorPartition, flavor.name, (current) =>
         current?.id === holder?.id ? { id: flavor.id } : current,
       );
-      return create(flavor);
+      return ensure(flavor);
     }
     let isTaken = false;
-    await flavors.change(flavorPartition, flavor.id, (current) => {
+    const stored = await flavors.change(flavorPartition, flavor.id, (current) => {
       isTaken = current !== undefined && JSON.stringify(current) !== JSON.stringify(flavor);
       return current ?? flavor;
     });
-    if (isTaken) {
+    if (!isTaken) return flavor;
+    if (stored?.name !== flavor.name)
       await flavorNames.change(flavorPartition, flavor.name, (current) =>
         current?.id === flavor.id ? undefined : current,
       );
-      throw new ShoalError('CONFLICT', `Flavor with ID ${flavor.id} already exists.`);
-    }
-    return flavor;
+    throw idTaken(flavor.id);
   };
 
   const list: Flavors['list'] = async (principal) =>
@@ -116,10 +117,13 @@ export const openFlavors = (
   const isDisabled = ({ basedOn }: Flavor): boolean => basedOn !== undefined && !allowsCustomSizes();
 
   return {
-    create,
     list,
     show,
     isDisabled,
+    async create(flavor) {
+      if (await flavors.get(flavorPartition, flavor.id)) throw idTaken(flavor.id);
+      return ensure(flavor);
+    },
     async update(id, next) {
       const after = await flavors.change(
         flavorPartition,
@@ -151,7 +155,7 @@ export const openFlavors = (
     },
     async bootstrap() {
       if (await flavorNames.get(flavorPartition, bootstrapped)) return;
-      for (const flavor of defaultFlavors) await create(flavor);
+      for (const flavor of defaultFlavors) await ensure(flavor);
       await flavorNames.change(flavorPartition, bootstrapped, (current) => current ?? { id: '' });
     },
   };

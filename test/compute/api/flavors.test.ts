@@ -1,6 +1,7 @@
 import test from 'ava';
 import { checkExtraSpec } from '../../../agent/compute/api/extra-specs.ts';
 import { checkCpuLimit, cpuLimitsOf } from '../../../agent/compute/flavor/cpu-limits.ts';
+import { openFlavors } from '../../../agent/compute/flavor/flavors.ts';
 import { withStoredServers } from './stored-servers.ts';
 
 const [isPublic, ephemeral] = ['os-flavor-access:is_public', 'OS-FLV-EXT-DATA:ephemeral'];
@@ -102,6 +103,24 @@ test("a flavor's name that a killed agent left is taken over, and none outlives 
   }
   await answers(admin(), [409, 'POST /flavors', flavorOf('42')]);
   t.is(await flavorNames.get('flavor', 'n42n'), undefined);
+});
+
+test('the same flavor cannot be created twice', async (t) => {
+  const { admin, answers } = await withStoredServers(t);
+  await answers(admin(), [200, 'POST /flavors', flavorOf('a')], [409, 'POST /flavors', flavorOf('a')]);
+});
+
+test('of flavors that race for one id, only the winner holds a name', async (t) => {
+  const { cloud } = await withStoredServers(t);
+  const { create } = openFlavors(cloud.records, () => false);
+  const racing = ['big', 'big', 'other'].map((name, vcpus) => create({ id: 'a', name, vcpus }));
+  t.like(await Promise.allSettled(racing), [
+    { status: 'fulfilled' },
+    { status: 'rejected' },
+    { status: 'rejected' },
+  ]);
+  await t.throwsAsync(create({ id: 'b', name: 'big' }), { code: 'CONFLICT' });
+  t.is(await cloud.records.flavorNames.get('flavor', 'other'), undefined);
 });
 
 test('each project is on the access list of a private flavor at most once', async (t) => {
