@@ -72,9 +72,9 @@ export interface Principal {
 }
 
 /** For a caller's record. */
-export const originalIn = (principal: Principal | undefined): { originalId?: string } =>
+export const originalIn = (principal: Principal | undefined): { originalId?: string; copiedAtMs?: number } =>
   principal?.scope.kind === 'project' && principal.scope.originalId
-    ? { originalId: principal.scope.originalId }
+    ? { originalId: principal.scope.originalId, copiedAtMs: principal.scope.copiedAtMs ?? 0 }
     : {};
 
 export const hasRole = (principal: Principal, ...names: string[]): boolean =>

@@ -31,11 +31,17 @@ import { openAttachments } from './server-attachments.ts';
 const pollMs = 250;
 
 /** As much of a principal as the Image service needs to decide who may see an image. */
-const principalOf = ({ projectId, userId, isAdmin }: Caller): Principal => {
+const principalOf = ({ projectId, userId, isAdmin, originalId, copiedAtMs = 0 }: Caller): Principal => {
   const domain = { id: '', name: '' };
   return {
     user: { id: userId, name: '', domain },
-    scope: { kind: 'project', id: projectId, name: '', domain },
+    scope: {
+      kind: 'project',
+      id: projectId,
+      name: '',
+      domain,
+      ...(originalId && { originalId, copiedAtMs }),
+    },
     roles: [{ id: '', name: isAdmin ? 'admin' : 'member' }],
     methods: [],
     auditIds: [],

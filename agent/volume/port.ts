@@ -17,6 +17,8 @@ export interface Caller {
   readonly isAdmin: boolean;
   /** Of a copy, such as a fork: the project whose private flavors and volume types it may use. */
   readonly originalId?: string | undefined;
+  /** Of a copy: it may use the images that its original could at this time. */
+  readonly copiedAtMs?: number | undefined;
 }
 
 export type Metadata = Readonly<Record<string, string>>;

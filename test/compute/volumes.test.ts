@@ -1,4 +1,7 @@
 import test from 'ava';
+import { maySee } from '../../agent/image/access.ts';
+import { ShoalError } from '../../proto/error.ts';
+import { fakePrincipal } from '../fake/http.ts';
 import { until } from '../until.ts';
 import { boot, clientOf, serverBody } from './calls.ts';
 import { callApi, startCloud, untilGone, untilStatus } from './cloud.ts';
@@ -86,6 +89,31 @@ test('volumes: one that is attached to a shelved server is in use at once, and t
   await user.act(id, { unshelve: null });
   await untilStatus(host, id, 'ACTIVE');
   t.like((await disksOf(id))[1], { volumeId, state: 'attached' });
+});
+
+test('volumes: a fork boots from a new volume of an image that its original had', async (t) => {
+  const cloud = await startCloud(t);
+  const image = { ...cloud.image, owner: 'original', visibility: 'private', createdAtMs: 2 };
+  const copy = { originalId: 'original', copiedAtMs: 1 };
+  const asFork = async (token) => {
+    const principal = fakePrincipal(token);
+    return { ...principal, scope: { ...principal.scope, ...copy } };
+  };
+  const get = async (principal) => {
+    if (!maySee(principal, image)) throw new ShoalError('NOT_FOUND', 'No such image');
+    return image;
+  };
+  const host = await cloud.addHost('one', {
+    through(part, name) {
+      if (name === 'http') part.setAuthenticate(asFork);
+      return name === 'images' ? { ...part, get } : part;
+    },
+  });
+  const root = { source_type: 'image', uuid: image.id, destination_type: 'volume', volume_size: 1 };
+  const fields = { imageRef: '', block_device_mapping_v2: [{ ...root, boot_index: 0 }] };
+  t.is(await clientOf(host).status('POST', '/servers', serverBody(cloud, fields)), 400);
+  copy.copiedAtMs = 3;
+  t.is((await boot(host, cloud, fields)).status, 'ACTIVE');
 });
 
 test('volumes: a server boots from a new volume, and takes with it those marked delete_on_termination', async (t) => {

@@ -145,11 +145,11 @@ export const openCreateServer = (
       files: asked.personality,
       image: resolved.imageFacts,
     };
-    const { isAdmin, originalId } = callerFrom(principal);
+    const { isAdmin, originalId, copiedAtMs } = callerFrom(principal);
     using limit = deadline('record the server', recordTimeoutMs, signal, runtime.timers.after);
     const launches = planned.map(async (plan) => {
       await parts.launcher.launch(
-        { ...plan, boot, isAdmin, originalId, hints: resolved.hints },
+        { ...plan, boot, isAdmin, originalId, copiedAtMs, hints: resolved.hints },
         limit.signal,
       );
       return plan.server;

@@ -29,8 +29,9 @@ export interface CreatePlan extends SavedFirmware {
   readonly volumes?: readonly VolumePlan[];
   readonly isAdmin?: boolean;
   readonly hints?: HostHints;
-  /** The caller's. */
+  /** The caller's, like the next one. */
   readonly originalId?: string | undefined;
+  readonly copiedAtMs?: number | undefined;
   /** Own disks that are clones, which the UEFI variables and the TPM state go with. */
   readonly copies?: readonly { readonly diskId: string; readonly source: SnapshotRef }[];
 }

@@ -9,11 +9,17 @@ import { bootKey, indexPartition } from '../record/records.ts';
 import { bindingOf, releasePorts } from '../server/server-ports.ts';
 import { type CreateParts, type CreateState, markFailed } from './create-state.ts';
 
-const callerOf = ({ server: { projectId, userId }, isAdmin = false, originalId }: CreateState): Caller => ({
+const callerOf = ({
+  server: { projectId, userId },
+  isAdmin = false,
+  originalId,
+  copiedAtMs,
+}: CreateState): Caller => ({
   projectId,
   userId,
   isAdmin,
   originalId,
+  copiedAtMs,
 });
 
 export const resourceSteps = (parts: CreateParts): SagaStep<CreateState>[] => {
