@@ -76,7 +76,7 @@ export const openVolumes = (parts: VolumeParts): VolumeService => {
         await resize?.(asVolume(volume), attachment.serverId);
     },
   });
-  const runner = openRunner({ runtime, members, store }, perform);
+  const runner = openRunner({ runtime, members, store, disks }, perform);
   const tellTaken: Context['tellTaken'] = async ({ id, owner, serverId }) => {
     if (owner !== 'compute' || !serverId) return;
     await forget?.(id, serverId).catch((error: unknown) =>

@@ -219,6 +219,23 @@ test('a change that fails keeps the data, and says why', async (t) => {
   t.deepEqual([await read(id), (await glance.list()).images], [{ 1: 1 }, [image]]);
 });
 
+test('a failed extension gives back its size and quota, and can be repeated', async (t) => {
+  const { id, brokenHost, perform, reach, get } = await openScene(t);
+  await (await brokenHost('grow')).act(id, extend(3));
+  t.is((await reach('volume', id, 'error_extending')).size, 2);
+  t.is((await get('/limits')).limits.absolute.totalGigabytesUsed, 2);
+  await perform(reset('available'), admin);
+  await perform(extend(3));
+  t.is((await reach('volume', id, 'available')).size, 3);
+});
+
+test('a failed extension keeps the new size if the disk has grown', async (t) => {
+  const { id, brokenHost, reach, disks, diskOf } = await openScene(t);
+  await disks.grow(await diskOf(id), 3 * 2 ** 30);
+  await (await brokenHost('grow')).act(id, extend(3));
+  t.is((await reach('volume', id, 'error_extending')).size, 3);
+});
+
 test('an extension ends with a message if the server cannot be told in six attempts', async (t) => {
   const { id, addHost, attachTo, perform, reach, get } = await openScene(t);
   await attachTo('s1');

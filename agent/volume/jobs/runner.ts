@@ -1,5 +1,6 @@
 /** Runs Block Storage's jobs. An attempt that lost its job can damage nothing: see `../model/jobs.ts`. */
 import type { ShoalError } from '../../../proto/error.ts';
+import type { Disks } from '../../disk/port.ts';
 import { type JobRules, openJobRunner, type Perform, type Runner } from '../../flow/job-runner.ts';
 import { closeJob, recordFailure } from '../model/job-outcomes.ts';
 import { cleanUpAfter, jobs, revokeAttempt } from '../model/jobs.ts';
@@ -12,7 +13,7 @@ const attemptsMax = 30;
 const shouldRetry = ({ task, attemptCount }: Job, error: ShoalError): boolean =>
   task.kind === 'discard' || task.kind === 'export' || (error.retryable && attemptCount < attemptsMax);
 
-const rules: JobRules<Job> = {
+const rulesFor = (disks: Pick<Disks, 'get'>): JobRules<Job> => ({
   name: 'volume',
   jobs,
   queueOf: ({ projectId }) => projectId,
@@ -26,11 +27,13 @@ const rules: JobRules<Job> = {
       await jobs.set(tx, job.id, { ...job, attempt: null });
     else {
       await closeJob(tx, job);
-      await (typeof outcome === 'function' ? outcome(tx) : recordFailure(tx, job, outcome.message));
+      await (typeof outcome === 'function' ? outcome(tx) : recordFailure(tx, disks, job, outcome.message));
     }
   },
   cleanUp: cleanUpAfter,
-};
+});
 
-export const openRunner = (parts: Parameters<typeof openJobRunner>[0], perform: Perform<Job>): Runner =>
-  openJobRunner(parts, rules, perform);
+export const openRunner = (
+  parts: Parameters<typeof openJobRunner>[0] & { readonly disks: Pick<Disks, 'get'> },
+  perform: Perform<Job>,
+): Runner => openJobRunner(parts, rulesFor(parts.disks), perform);

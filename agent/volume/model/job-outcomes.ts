@@ -1,9 +1,10 @@
 /** What the end of a job does to the records, other than storing its result. */
 
 import { newUuid } from '../../../proto/ids.ts';
+import type { Disks } from '../../disk/port.ts';
 import { oldestFirst } from '../../table/transaction/collection.ts';
 import type { Transaction } from '../../table/transaction/port.ts';
-import { messagesPerProjectMax } from '../limits.ts';
+import { gibBytes, messagesPerProjectMax } from '../limits.ts';
 import type { Job, MessageRecord, Resource } from '../records.ts';
 import { backups, messages, type Resources, snapshots, volumes } from './collections.ts';
 import { discard, isBeingRead, jobs, type Origin, revokeAttempt } from './jobs.ts';
@@ -50,14 +51,29 @@ export const closeJob = async (tx: Transaction, { id, task }: Job): Promise<void
   }
 };
 
+/** An attempt that failed may still have grown the disk, so the new size stays if the disk cannot be read. */
+const restoreSize = async (tx: Transaction, disks: Pick<Disks, 'get'>, id: string): Promise<void> => {
+  const volume = await volumes.get(tx, id);
+  if (!volume?.diskId) return;
+  const disk = await disks.get(volume.diskId).catch(() => undefined);
+  if (disk && disk.sizeBytes < volume.sizeGib * gibBytes)
+    await volumes.save(tx, { ...volume, sizeGib: Math.ceil(disk.sizeBytes / gibBytes) });
+};
+
 /** Marks the resource as Cinder does, and tells the user why. */
-export const recordFailure = async (tx: Transaction, job: Job, reason: string): Promise<void> => {
+export const recordFailure = async (
+  tx: Transaction,
+  disks: Pick<Disks, 'get'>,
+  job: Job,
+  reason: string,
+): Promise<void> => {
   const { id, task } = job;
   switch (task.kind) {
     case 'fill':
       await amend(tx, volumes, id, { state: task.failedState });
       return addMessage(tx, job, 'VOLUME', `Cannot fill the volume: ${reason}`);
     case 'extend':
+      await restoreSize(tx, disks, id);
       await amend(tx, volumes, id, { state: 'error_extending' });
       return addMessage(tx, job, 'VOLUME', `Cannot extend the volume: ${reason}`);
     case 'rewind':
