@@ -51,10 +51,11 @@ export const updateImage = async (
   const { runtime, rows, uploads, garbage } = context;
   const [principal, id, { signal }] = [principalOf(request), imageOf(request), request];
   const sizes = new Map<string, number>();
-  for (const given of await newLocations(context, request, changes)) {
+  const locations = await newLocations(context, request, changes);
+  for (const given of locations) {
     const object = parseObjectUrl(given.url, request.origin, projectIdOf(principal) ?? '');
     if (object) {
-      if (changes.length > 1 || sizes.size > 0)
+      if (changes.length > 1 || locations.length > 1)
         throw new ShoalError(
           'BAD_REQUEST',
           'Adding an object as a location must be the only change of a request',

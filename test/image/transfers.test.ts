@@ -264,6 +264,8 @@ test('an object made of ranges, inline data or other large objects becomes an im
       )
     ).status;
   t.is(await locate({}, { op: 'add', path: '/a', value: 'b' }), 400);
+  const several = [value, { ...value, url: 'shoal://c/range' }];
+  t.is((await patch(id, [{ op: 'replace', path: '/locations', value: several }], admin)).status, 400);
   t.is(await locate({ validation_data: { os_hash_algo: 'sha512', os_hash_value: hash('sha512', '') } }), 422);
   const { retain } = content;
   content.retain = (...given) => store('/part', 'changed').then(() => retain(...given));
