@@ -158,3 +158,20 @@ test('temp url: a key counts as new only when its text is', async (t) => {
     { name: 'Temp-URL-Key-2 of container "c"', setAtMs: 2000 },
   ]);
 });
+
+for (const [method, parameter, body, status] of [
+  ['DELETE', 'bulk-delete', 'c/o', 204],
+  ['POST', 'bulk-delete', 'c/o', 202],
+  ['DELETE', 'multipart-manifest=delete', '', 204],
+  ['PUT', 'multipart-manifest=put', '[{"path":"c/o"}]', 201],
+  ['PUT', 'extract-archive=tar', '', 201],
+] as const)
+  test(`temp url: ${method} with ${parameter} reaches no other object`, async (t) => {
+    const served = await serveObjects(t);
+    await ready(served);
+    await served.call('PUT', '/c/m?multipart-manifest=put', { body: '[{"path":"c/o"}]' });
+    const url = `/c/m?${sign({ method, path: '/v1/AUTH_p1/c/m' })}`;
+    t.is((await served.call(method, `${url}&${parameter}`, { token: null, body })).status, 400);
+    t.is((await served.call(method, url, { token: null, body: '' })).status, status);
+    t.is((await served.call('HEAD', '/c/o')).status, 200);
+  });

@@ -22,6 +22,8 @@ export const tempUrlMethods = Object.keys(methodsFor);
 
 /** What would reach beyond the one object that was signed for. */
 const tooMuch = ['x-object-manifest', 'x-symlink-target', 'x-copy-from'] as const;
+/** The same in a query. Swift ignores them, which would store a manifest or an archive as the object's data. */
+const tooMuchInQuery = ['bulk-delete', 'extract-archive', 'multipart-manifest'] as const;
 
 export const refuseTempUrl = (): never => {
   throw new ShoalError('NOT_AUTHENTICATED', '401 Unauthorized: Temp URL invalid');
@@ -48,7 +50,7 @@ const textsOf = (
   );
 };
 
-/** Throws NOT_AUTHENTICATED whatever is wrong; BAD_REQUEST at a header that reaches too far. */
+/** Throws NOT_AUTHENTICATED whatever is wrong; BAD_REQUEST at a header or parameter that reaches too far. */
 export const checkTempUrl = async (context: Context, request: Ask, path: ObjectPath): Promise<Grant> => {
   const { query } = request;
   const expires = parseExpires(query.get('temp_url_expires') ?? '');
@@ -66,6 +68,9 @@ export const checkTempUrl = async (context: Context, request: Ask, path: ObjectP
   if (!key) return refuseTempUrl();
   const header = isRead ? undefined : tooMuch.find((name) => request.headers[name] !== undefined);
   if (header) throw new ShoalError('BAD_REQUEST', `The header '${header}' is not allowed in this tempurl`);
+  const parameter = isRead ? undefined : tooMuchInQuery.find((name) => query.has(name));
+  if (parameter)
+    throw new ShoalError('BAD_REQUEST', `The parameter '${parameter}' is not allowed in this tempurl`);
   return {
     project: path.project,
     ...(key.scope === 'container' ? { container: path.container } : {}),
