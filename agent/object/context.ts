@@ -132,7 +132,7 @@ const checkLimits = async (
 /** Throws FORBIDDEN, with `isDenied`, where the bucket's policy says no; true where it says yes. */
 const policyAllows = async (
   context: Pick<Context, 'objects' | 'runtime'>,
-  use: Use,
+  action: string,
   target: Target,
   caller: Caller,
   row: ContainerRow | undefined,
@@ -140,7 +140,6 @@ const policyAllows = async (
   const { policy, publicAccess } = row?.bucket ?? {};
   if (row === undefined || policy === undefined) return false;
   const { principal } = caller;
-  const action = actionFor(use, caller);
   const owns = isOwner(principal, target.project);
   if (owns && repairs.includes(action)) return true;
   const statements = statementsOf(policy, target.container);
@@ -155,6 +154,21 @@ const policyAllows = async (
   const isClosed = publicAccess?.restrictPolicy === true && isPublic(statements);
   return verdict === 'allow' && (!isClosed || !isStranger(principal, target.project));
 };
+
+/** For a request that is authorized as one action and also does `action`. Throws FORBIDDEN if the bucket's policy denies that. */
+export const checkNotDenied = async (
+  context: Pick<Context, 'objects' | 'runtime'>,
+  action: string,
+  target: Target,
+  caller: Caller,
+  row: ContainerRow | undefined,
+): Promise<void> => {
+  await policyAllows(context, action, target, caller, row);
+};
+
+/** Only a policy, the key's or the bucket's, can refuse an owner, or tell one object of a container from another. */
+export const isUnderPolicy = (caller: Caller, row: ContainerRow | undefined): boolean =>
+  caller.limits !== undefined || row?.bucket?.policy !== undefined;
 
 /**
  * A list of names is read as those of the default domain: in an account of another one it would let in namesakes whom its
@@ -192,7 +206,7 @@ const allow = async (
   if (isStranger(caller.principal, target.project) && isSuspended(await context.standingOf(target.project)))
     throw refusalOf(caller.principal);
   await checkLimits(context, use, target, caller, row);
-  if (await policyAllows(context, use, target, caller, row)) return;
+  if (await policyAllows(context, actionFor(use, caller), target, caller, row)) return;
   const { principal } = caller;
   const isForeign = principal !== undefined && isStranger(principal, target.project);
   const [account, idsOnly] = isForeign
@@ -212,9 +226,8 @@ export const authorize = async (
   caller: Caller,
   row?: ContainerRow,
 ): Promise<void> => {
-  // Only a policy, the key's or the bucket's, can refuse an owner.
-  const isBound = caller.limits !== undefined || row?.bucket?.policy !== undefined;
-  if (isBound || !isOwner(caller.principal, target.project)) await allow(context, use, target, caller, row);
+  if (isUnderPolicy(caller, row) || !isOwner(caller.principal, target.project))
+    await allow(context, use, target, caller, row);
   await context.rates.take(use, target);
 };
 
@@ -252,7 +265,7 @@ export const placeOf = (
 export const openPlace = async (
   context: Context,
   use: Use,
-  path: ObjectPath,
+  path: ObjectPath & Pick<Target, 'versionId'>,
   caller: Caller,
 ): Promise<{ readonly place: Place; readonly container: ContainerRow }> => {
   const container = await openContainer(context, use, path, caller);

@@ -161,6 +161,7 @@ test('access: an account’s own list lets others read, write, or do all in it',
   const secrets = {
     'X-Container-Read': '.r:*',
     'X-Container-Meta-Temp-URL-Key': 'k',
+    'X-Container-Meta-Temp_URL_Key_2': 'k2',
     'X-Container-Meta-A': '1',
   };
   t.is(await as('POST', '/d', secrets), 204);
@@ -168,8 +169,10 @@ test('access: an account’s own list lets others read, write, or do all in it',
   t.is(seen.headers.get('x-container-meta-a'), '1');
   t.is(seen.headers.get('x-container-read'), null, 'who may write does not say who else may');
   t.is(seen.headers.get('x-container-meta-temp-url-key'), null);
+  t.is(seen.headers.get('x-container-meta-temp-url-key-2'), null);
   await list({ admin: ['p2:u-p2'] });
   t.is(await as('POST', '/d', secrets), 204);
+  t.is((await call('HEAD', '/d')).headers.get('x-container-meta-temp-url-key-2'), 'k2');
   t.is((await call('HEAD', '/d', { token: 'member:p2' })).headers.get('x-container-read'), '.r:*');
   await list({ 'read-write': ['p2:u-p2'] });
   const head = await call('HEAD', '', { token: 'member:p2' });

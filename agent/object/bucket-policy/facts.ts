@@ -62,15 +62,10 @@ export interface Known {
 /** An address that comes through IPv6 is still the one of IPv4. */
 const plainAddress = (address: string): string => address.replace(/^::ffff:(?=\d+\.)/, '');
 
-export const factsOf = ({
-  principal,
-  project,
-  headers: given,
-  query,
-  remoteAddress,
-  isSecure,
-  nowMs,
-}: Known): Facts => {
+export const factsOf = (
+  { principal, project, headers: given, query, remoteAddress, isSecure, nowMs }: Known,
+  versionParameter: 'versionId' | 'version-id' = 'versionId',
+): Facts => {
   const facts = new Map<string, readonly string[]>();
   const add = (key: string, value: string | readonly string[] | null | undefined): void => {
     if (typeof value === 'string') facts.set(key, [value]);
@@ -89,7 +84,7 @@ export const factsOf = ({
   );
   add('s3:resourceaccount', project);
   for (const name of ['prefix', 'delimiter', 'max-keys']) add(`s3:${name}`, query.get(name));
-  add('s3:versionid', query.get('versionId'));
+  add('s3:versionid', query.get(versionParameter));
   const isV4 = query.has('X-Amz-Signature') || String(given.authorization).startsWith('AWS4');
   if (principal) {
     add('s3:authtype', given.authorization === undefined ? 'REST-QUERY-STRING' : 'REST-HEADER');

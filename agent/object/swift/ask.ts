@@ -31,7 +31,8 @@ export const asked = (request: Ask): Asked => ({
     referrer: headerText(request.headers, 'referer'),
     grant: request.grant,
     deletes: request.method === 'DELETE',
-    facts: (project, nowMs) => factsOf({ ...request, principal: request.principal, project, nowMs }),
+    facts: (project, nowMs) =>
+      factsOf({ ...request, principal: request.principal, project, nowMs }, 'version-id'),
   },
 });
 

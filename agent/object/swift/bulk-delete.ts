@@ -42,7 +42,7 @@ export const deleteOne = async (
 ): Promise<void> => {
   const { counts } = report;
   try {
-    const { caller } = asked(request);
+    const caller = { ...asked(request).caller, deletes: true };
     const what = path();
     if (what.object === '') {
       await openContainer(context, 'writeContainer', what, caller);

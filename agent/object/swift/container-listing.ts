@@ -128,7 +128,8 @@ const listed = async (
 
 export const listObjects = async (context: Context, request: Ask): Promise<ApiAnswer> => {
   const { path, caller } = asked(request);
-  const row = await openContainer(context, 'readContainer', path, caller);
+  const action = request.query.has('versions') ? 's3:ListBucketVersions' : 's3:ListBucket';
+  const row = await openContainer(context, 'readContainer', path, { ...caller, action });
   if (request.query.has('versions')) {
     checkJson(request);
     return listVersions(context, request, row);

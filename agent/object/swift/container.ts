@@ -5,7 +5,7 @@ import { parseBoolean } from '../../base/boolean.ts';
 import type { ApiAnswer } from '../../http/port.ts';
 import { parseAccessList } from '../access/access-list.ts';
 import { checkQuotaValues } from '../access/quota.ts';
-import { authorize, type Context, isTrusted, openContainer } from '../context.ts';
+import { authorize, type Context, checkNotDenied, isTrusted, openContainer } from '../context.ts';
 import { headerText, headerValue, type Metadata, mergeMetadata, metadataHeaders } from '../metadata.ts';
 import type { Permission } from '../model/acl-grant.ts';
 import { parsePolicy, policyDefault, policyOf } from '../model/policy.ts';
@@ -48,6 +48,8 @@ const versionsAsked = (headers: Ask['headers'], old: ContainerRow | undefined): 
       'BAD_REQUEST',
       `Cannot read X-Versions-Enabled ${JSON.stringify(text)}: expected true or false`,
     );
+  if (!isTrue(text) && old?.bucket?.lock)
+    throw new ShoalError('CONFLICT', 'Cannot suspend versioning on a container that has object lock');
   return isTrue(text) ? 'enabled' : old?.versions && 'suspended';
 };
 
@@ -64,7 +66,25 @@ const headersOf = async (
 ): Promise<Ask['headers']> =>
   (await isTrusted(context, path.project, caller))
     ? headers
-    : Object.fromEntries(Object.entries(headers).filter(([name]) => !ownersHeader.test(name)));
+    : Object.fromEntries(
+        Object.entries(headers).filter(([name]) => !ownersHeader.test(name.replaceAll('_', '-'))),
+      );
+
+/** A bucket policy can deny the settings that S3 has too. It allows none: that would open all the others. */
+const authorizeChange = async (
+  context: Context,
+  { path, caller }: Asked,
+  { headers }: Ask,
+): Promise<void> => {
+  await authorize(context, 'writeContainer', path, caller);
+  const actions = [
+    ...(headersSet(headers, 'read') || headersSet(headers, 'write') ? ['s3:PutBucketAcl'] : []),
+    ...(headers['x-versions-enabled'] === undefined ? [] : ['s3:PutBucketVersioning']),
+  ];
+  if (actions.length === 0) return;
+  const row = await context.containers.find(path.project, path.container);
+  for (const action of actions) await checkNotDenied(context, action, path, caller, row);
+};
 
 const changeOf =
   (headers: Ask['headers'], nowMs: number) =>
@@ -122,8 +142,8 @@ export const createContainer = async (context: Context, request: Ask): Promise<A
   const kind = archiveAsked(request);
   if (kind) return bulkUpload(context, request, kind);
   const ask = asked(request);
-  const { path, caller } = ask;
-  await authorize(context, 'writeContainer', path, caller);
+  const { path } = ask;
+  await authorizeChange(context, ask, request);
   const policy = parsePolicy(headerText(request.headers, 'x-storage-policy'), context.codes());
   refuseSync(request);
   const change = changeOf(await headersOf(context, ask, request), context.runtime.clock.wallMs());
@@ -137,8 +157,8 @@ export const createContainer = async (context: Context, request: Ask): Promise<A
 
 export const updateContainer = async (context: Context, request: Ask): Promise<ApiAnswer> => {
   const ask = asked(request);
-  const { path, caller } = ask;
-  await authorize(context, 'writeContainer', path, caller);
+  const { path } = ask;
+  await authorizeChange(context, ask, request);
   refuseSync(request);
   const change = changeOf(await headersOf(context, ask, request), context.runtime.clock.wallMs());
   await context.containers.update(path.project, path.container, change);
@@ -148,7 +168,7 @@ export const updateContainer = async (context: Context, request: Ask): Promise<A
 
 export const deleteContainer = async (context: Context, request: Ask): Promise<ApiAnswer> => {
   const { path, caller } = asked(request);
-  await authorize(context, 'writeContainer', path, caller);
+  await openContainer(context, 'writeContainer', path, caller);
   await removeContainer(context, path);
   record(context, request, 'container.delete', path);
   return { headers: textHtml };

@@ -5,7 +5,7 @@ import { ShoalError } from '../../../proto/error.ts';
 import { apiPrefix } from '../../../proto/rest/route.ts';
 import type { ApiAnswer } from '../../http/port.ts';
 import { latestMs } from '../../runtime/deletion.ts';
-import { type Context, openPlace } from '../context.ts';
+import { type Context, openPlace, placeOf } from '../context.ts';
 import { headerText } from '../metadata.ts';
 import { encodeManifest, rawManifest } from '../multipart/manifest.ts';
 import { encodeWhole } from '../name.ts';
@@ -225,9 +225,9 @@ const deleteAtAsked = ({ headers }: Ask): number | undefined => {
 };
 
 const shownNow = async (context: Context, request: Ask): Promise<string> => {
-  const { path, caller } = asked(request);
-  const { place } = await openPlace(context, 'writeObject', path, caller);
-  const row = await context.objects.find(place);
+  const { path } = asked(request);
+  const container = await context.containers.find(path.project, path.container);
+  const row = container && (await context.objects.find(placeOf(path, container)));
   return row ? shownVersionId(row) : nullVersion;
 };
 

@@ -2,7 +2,7 @@
 
 import { ShoalError } from '../../../proto/error.ts';
 import type { ApiAnswer } from '../../http/port.ts';
-import { authorize, type Context, openPlace } from '../context.ts';
+import { authorize, type Context, checkNotDenied, openPlace } from '../context.ts';
 import { objectBytesMax } from '../limits.ts';
 import { headerText } from '../metadata.ts';
 import { openTarget, storeInto } from '../use-case/store-object.ts';
@@ -43,10 +43,11 @@ const restore = async (context: Context, request: Ask, versionId: string): Promi
       'BAD_REQUEST',
       'A PUT with version-id restores an old version and must have no body',
     );
-  const { place } = await openPlace(context, 'writeObject', path, caller);
+  const { place, container } = await openPlace(context, 'writeObject', path, caller);
   if (versionId === nullVersion) throw new ShoalError('BAD_REQUEST', 'Invalid version parameter');
   checkVersioned(place, versionId);
   await authorize(context, 'writeContainer', path, caller);
+  await checkNotDenied(context, 's3:GetObjectVersion', { ...path, versionId }, caller, container);
   const row = await context.objects.restore(place, versionId);
   record(context, request, 'object.restore', path, { versionId });
   return stored(row);

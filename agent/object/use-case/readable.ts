@@ -8,7 +8,7 @@
 import { createHash } from 'node:crypto';
 import { asShoalError, hasCode, ShoalError } from '../../../proto/error.ts';
 import type { Caller } from '../access/access-list.ts';
-import { authorize, type Context, openPlace } from '../context.ts';
+import { authorize, type Context, isUnderPolicy, openPlace } from '../context.ts';
 import { linksMax, manifestDepthMax, segmentsMax } from '../limits.ts';
 import { walkObjects } from '../listing/object-listing.ts';
 import { manifestHeader } from '../metadata.ts';
@@ -97,7 +97,12 @@ const lookUpVersion = async (
   path: ObjectPath,
   versionId: string,
 ): Promise<Pick<Found, 'place' | 'row'>> => {
-  const { place } = await openPlace(context, 'readObject', path, caller);
+  const { place } = await openPlace(
+    context,
+    'readObject',
+    { ...path, versionId },
+    { ...caller, action: 's3:GetObjectVersion' },
+  );
   if (versionId !== nullVersion) await authorize(context, 'readAccount', path, caller);
   checkVersioned(place, versionId);
   const marker = await context.objects.findMarker(place, versionId);
@@ -174,7 +179,12 @@ export const dynamicSegments = async (
 ): Promise<readonly DynamicSegment[]> => {
   const { context, caller } = reader;
   const { container, prefix } = parseManifest(manifest);
-  const { place } = await openPlace(context, 'readObject', { project, container, object: prefix }, caller);
+  const { place, container: bucket } = await openPlace(
+    context,
+    'readObject',
+    { project, container, object: prefix },
+    caller,
+  );
   const parts = { records: context.records, clock: context.runtime.clock };
   const whole = async (name: string, listed: ObjectRow): Promise<ObjectRow> => {
     if (!listed.lacksBody) return listed;
@@ -184,7 +194,10 @@ export const dynamicSegments = async (
   };
   const segments: DynamicSegment[] = [];
   for await (const step of walkObjects(parts, place, { prefix })) {
-    if (step.kind === 'name') segments.push({ row: step.row, whole: () => whole(step.name, step.row) });
+    if (step.kind !== 'name') continue;
+    if (isUnderPolicy(caller, bucket))
+      await authorize(context, 'readObject', { project, container, object: step.name }, caller, bucket);
+    segments.push({ row: step.row, whole: () => whole(step.name, step.row) });
     if (segments.length > segmentsMax)
       throw conflict(`Cannot join more than ${segmentsMax} segments of ${manifest}`);
   }

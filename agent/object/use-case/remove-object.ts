@@ -3,7 +3,7 @@
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import { earliestMs } from '../../runtime/deletion.ts';
 import type { Caller } from '../access/access-list.ts';
-import { authorize, type Context, openPlace } from '../context.ts';
+import { authorize, type Context, checkNotDenied, openPlace } from '../context.ts';
 import type { ObjectPath } from '../name.ts';
 import { isExpired, type ObjectRow } from '../object-row.ts';
 import type { Place } from '../place.ts';
@@ -31,7 +31,15 @@ export const removeObject = async (
     readonly signal: AbortSignal;
   },
 ): Promise<string | undefined> => {
-  const { place, container } = await openPlace(context, 'writeObject', path, caller);
+  const action = versionId === undefined ? 's3:DeleteObject' : 's3:DeleteObjectVersion';
+  const { place, container } = await openPlace(
+    context,
+    'writeObject',
+    { ...path, versionId },
+    { ...caller, action },
+  );
+  // To Swift `null` can also mean the current object, whatever its version.
+  if (versionId === nullVersion) await checkNotDenied(context, 's3:DeleteObject', path, caller, container);
   const id = container.archive && versionId === nullVersion ? undefined : versionId;
   if (id !== undefined) checkVersioned(place, id);
   if (id !== undefined && id !== nullVersion) await authorize(context, 'writeContainer', path, caller);
