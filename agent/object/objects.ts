@@ -84,9 +84,16 @@ export const openObjectRows = (parts: ObjectParts) => {
   const turns = openObjectTurns(parts);
   const { look, lookAhead, readAhead, commit, settled, releaseContent } = turns;
 
-  const newVersion = (place: Place, upload: Uuid, atMs: number): Pick<ObjectRow, 'versionId' | 'lock'> => {
-    if (place.versions !== 'enabled') return {};
-    const lock = defaultLock(place.locking?.retention, atMs);
+  /** Only a retention that is asked for replaces the bucket's default; a legal hold does not. */
+  const newVersion = (
+    place: Place,
+    upload: Uuid,
+    atMs: number,
+    asked: Lock | undefined,
+  ): Pick<ObjectRow, 'versionId' | 'lock'> => {
+    if (place.versions !== 'enabled') return asked ? { lock: asked } : {};
+    const byDefault = defaultLock(place.locking?.retention, atMs);
+    const lock = asked ? { ...byDefault, ...asked } : byDefault;
     return { versionId: versionIdOf(upload, atMs), ...(lock && { lock }) };
   };
 
@@ -165,8 +172,8 @@ export const openObjectRows = (parts: ObjectParts) => {
         const checksum = upload.checksum?.();
         const row: ObjectRow = {
           ...upload.facts,
-          ...newVersion(place, id, atMs),
           ...upload.kind,
+          ...newVersion(place, id, atMs, upload.kind?.lock),
           ...(opener && { seal: opener.seal }),
           ...(checksum && { checksum }),
           ...(upload.storageClass && { storageClass: upload.storageClass }),
@@ -186,7 +193,12 @@ export const openObjectRows = (parts: ObjectParts) => {
     /** An object whose bytes are there already, as those of its parts. Throws NOT_FOUND, and what the check throws. */
     async join(place: Place, made: JoinedParts, facts: NewFacts, options: CommitOptions): Promise<ObjectRow> {
       const atMs = latestMs(runtime.clock);
-      const row = { ...facts, ...newVersion(place, made.upload, atMs), ...made, changedAtMs: atMs };
+      const row = {
+        ...facts,
+        ...made,
+        ...newVersion(place, made.upload, atMs, made.lock),
+        changedAtMs: atMs,
+      };
       return commit(place, row, 'ObjectCreated:CompleteMultipartUpload', options);
     },
 
@@ -238,8 +250,7 @@ export const openObjectRows = (parts: ObjectParts) => {
           const row: ObjectRow = {
             ...bare,
             ...facts,
-            ...newVersion(to, upload, atMs),
-            ...(lock && { lock }),
+            ...newVersion(to, upload, atMs, lock),
             ...(storageClass && { storageClass }),
             ...(link && { link }),
             upload,

@@ -2,6 +2,7 @@
 
 import test, { type ExecutionContext } from 'ava';
 import { jumpClock } from '../../fake/clock-jump.ts';
+import { xmlOf } from '../outline.ts';
 import { serveS3, text } from './serve.ts';
 
 const day = 86_400_000;
@@ -175,4 +176,37 @@ test('a jump of all clocks, either way, shortens no retention', async (t) => {
   t.is((await s3.retain(id, 'GOVERNANCE', s3.later(41 * day))).code, 'AccessDenied');
   s3.pass(31 * day);
   t.is((await s3.remove(id)).status, 204);
+});
+
+test('a legal-hold header leaves the default retention on an upload, a copy and a multipart upload', async (t) => {
+  const s3 = await locking(t);
+  await s3.call('PUT', '/vault?object-lock', {
+    body: xmlOf(
+      'ObjectLockConfiguration(ObjectLockEnabled=Enabled Rule(DefaultRetention(Mode=COMPLIANCE Days=2)))',
+    ),
+  });
+  const headers = { 'x-amz-object-lock-legal-hold': 'OFF' };
+  await s3.put(headers);
+  await s3.call('PUT', '/vault/copy', { headers: { ...headers, 'x-amz-copy-source': 'vault/a' } });
+  const upload = text((await s3.call('POST', '/vault/parts?uploads', { headers })).xml, 'UploadId');
+  const part = await s3.call('PUT', `/vault/parts?partNumber=1&uploadId=${upload}`, { body: 'a' });
+  await s3.call('POST', `/vault/parts?uploadId=${upload}`, {
+    body: xmlOf(`CompleteMultipartUpload(Part(PartNumber=1 ETag=${part.headers.get('etag')}))`),
+  });
+  for (const key of ['a', 'copy', 'parts']) {
+    const head = await s3.call('HEAD', `/vault/${key}`);
+    t.like(Object.fromEntries(head.headers), { ...headers, 'x-amz-object-lock-mode': 'COMPLIANCE' }, key);
+  }
+});
+
+test('Swift cannot suspend versioning under object lock', async (t) => {
+  const { call, swift } = await locking(t);
+  const set = (method: string, value: string) =>
+    fetch(`${swift}/vault`, {
+      method,
+      headers: { 'x-auth-token': 'member:p1', 'x-versions-enabled': value },
+    });
+  t.is((await set('POST', 'true')).status, 204);
+  for (const method of ['POST', 'PUT']) t.is((await set(method, 'false')).status, 409);
+  t.is(text((await call('GET', '/vault?versioning')).xml, 'Status'), 'Enabled');
 });
