@@ -29,7 +29,7 @@ import { parseXml } from './xml-reader.ts';
 /** Fields that an object keeps, or that say something about the answer; other `x-amz-` ones are not served here. */
 const isServed = (name: string): boolean =>
   !name.startsWith('x-amz-') ||
-  /^x-amz-(meta-.*|algorithm|credential|date|signature|storage-class|grant-.*)$/.test(name) ||
+  /^x-amz-(meta-.*|algorithm|credential|date|signature|security-token|storage-class|grant-.*)$/.test(name) ||
   /^x-amz-(checksum-.*|server-side-encryption.*)$/.test(name);
 
 type File = Extract<FormPart, { kind: 'file' }>;

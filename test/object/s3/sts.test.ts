@@ -6,6 +6,7 @@ import { hmacSha256Hex } from '../../../agent/base/hmac.ts';
 import { scopeOf, signingKey, stringToSign } from '../../../agent/base/signing-key.ts';
 import type { Service } from '../../../agent/object/s3/sign/claim.ts';
 import { rawAsk } from '../../../agent/object/s3/sign/raw-ask.ts';
+import { signV2 } from '../../../agent/object/s3/sign/signature-v2.ts';
 import { canonicalRequests } from '../../../agent/object/s3/sign/signature-v4.ts';
 import { openSessions } from '../../../agent/object/s3/sts/session.ts';
 import { fakeRuntime } from '../../fake/http.ts';
@@ -186,4 +187,25 @@ test('sts: what cannot be is refused in its own words', async (t) => {
   );
   const bare = await fetch((await cloud(t)).url, { method: 'POST', body: 'Action=AssumeRole' });
   t.is(bare.status, 403);
+});
+
+test('sts: a temporary key signs a form until it ends, unless it has a session policy', async (t) => {
+  const { call, assume, pass, url } = await cloud(t);
+  await call(own, 'PUT', '/reef');
+  const post = async (key: Key): Promise<number> => {
+    const fields = { bucket: 'reef', key: 'a', 'x-amz-security-token': key.token ?? '' };
+    const conditions = Object.entries(fields).map(([name, value]) => ({ [name]: value }));
+    const policy = btoa(JSON.stringify({ expiration: '2200-01-01T00:00:00Z', conditions }));
+    const signed = { ...fields, policy, awsaccesskeyid: key.access, signature: signV2(key.secret, policy) };
+    const body = new FormData();
+    for (const [name, value] of Object.entries(signed)) body.set(name, value);
+    body.set('file', new Blob(['hello']));
+    return (await fetch(`${url}/reef`, { method: 'POST', body })).status;
+  };
+  const key = await assume();
+  t.is(await post(key), 204);
+  const Policy = JSON.stringify({ Statement: { Effect: 'Allow', Action: 's3:GetObject', Resource: '*' } });
+  t.is(await post(await assume({ Policy })), 403);
+  pass(2 * hourMs);
+  t.is(await post(key), 400);
 });
