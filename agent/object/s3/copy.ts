@@ -69,7 +69,7 @@ export const copyObject = async (context: S3Context, ask: S3Ask): Promise<ApiAns
     });
   const from = copySourceOf(ask);
   const target = await openTarget(context, ask, { name: 's3:PutObject', use: 'writeObject' });
-  const { bucket, row, thing } = await openSource(context, ask, from);
+  const { bucket, row, thing, isLinked } = await openSource(context, ask, from);
   const isItself = from.bucket === ask.bucket && from.key === ask.key && from.versionId === undefined;
   const directives = [ask.headers['x-amz-metadata-directive'], ask.headers['x-amz-tagging-directive']];
   if (
@@ -99,7 +99,7 @@ export const copyObject = async (context: S3Context, ask: S3Ask): Promise<ApiAns
   const wish = sealAsked(ask.headers);
   // Swift's large objects become one plain object; a link's target has its own place; another key makes other bytes.
   const managed = wish?.kind === 'customer' ? undefined : wish;
-  const isNew = thing.isLarge || row.link || row.seal?.kind === 'customer' || wish?.kind === 'customer';
+  const isNew = thing.isLarge || isLinked || row.seal?.kind === 'customer' || wish?.kind === 'customer';
   const copied = isNew
     ? await storeInto(context, target, {
         source: thing.read({}),

@@ -33,6 +33,8 @@ export interface Opened {
   readonly bucket: Bucket;
   readonly row: ObjectRow;
   readonly thing: Readable;
+  /** The key names a symlink, and `row` is its target's. */
+  readonly isLinked: boolean;
 }
 
 /** Why there is nothing to read. Whoever may not list a bucket does not learn which keys it lacks. */
@@ -101,10 +103,16 @@ export const openObject = async (
   }
   // Whoever looks at its access list needs no key.
   if (action.use === 'readObject' && !row.link) checkSealKey(context, row.seal, customer);
-  if (!row.link) return { bucket, row, thing: shown(await openReadable(reader, bucket.project, row)) };
+  if (!row.link)
+    return { bucket, row, isLinked: false, thing: shown(await openReadable(reader, bucket.project, row)) };
   const found = await findObject(reader, row.link);
   if (action.use === 'readObject') checkSealKey(context, found.row.seal, customer);
-  return { bucket, row: found.row, thing: shown(await openReadable(reader, found.path.project, found.row)) };
+  return {
+    bucket,
+    row: found.row,
+    isLinked: true,
+    thing: shown(await openReadable(reader, found.path.project, found.row)),
+  };
 };
 
 /** `response-content-type` and the like, for callers with a key. Throws InvalidRequest. */

@@ -266,3 +266,13 @@ test('Swift’s large objects and fixed links have the size of what they stand f
   );
   t.is((await call('DELETE', '/reef/large', { headers: { 'x-amz-if-match-size': '5' } })).status, 204);
 });
+
+test('a copy of a symlink outlives the target', async (t) => {
+  const { call, put, swift } = await open(t);
+  await put('a');
+  const headers = { 'x-auth-token': 'member:p1', 'x-symlink-target': 'reef/a' };
+  await fetch(`${swift}/reef/link`, { method: 'PUT', headers });
+  await call('PUT', '/reef/copy', { headers: { 'x-amz-copy-source': 'reef/link' } });
+  await call('DELETE', '/reef/a');
+  t.is((await call('GET', '/reef/copy')).text, 'hello');
+});
