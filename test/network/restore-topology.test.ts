@@ -231,3 +231,18 @@ for (const isWhole of [true, false])
     await net.is(join({ port_id: (await get('/ports?device_id=', 'member:b'))[0].id }));
     await net.is(join({ subnet_id: (await lan('192.0.2.0/25', {}, 'member:b')).subnet.id }), /they overlap/);
   });
+
+test("a port forwarding is reported as left out only if its port is another project's", async (t) => {
+  const net = await startRequests(t);
+  const [network, external] = [await net.lan(), await net.outside()];
+  await net.route(external, [network.subnet]);
+  const port = await network.addPort(at('10.0.0.7'));
+  const ip = await net.create('floatingip', { floating_network_id: external.id });
+  const port_forwarding = { protocol: 'tcp', external_port: 1, internal_port: 1, internal_port_id: port.id };
+  await net.is(net.call('POST', `/floatingips/${ip.id}/port_forwardings`, { port_forwarding }));
+  const draft = await draftOf(net);
+  const notesIn = async (projectId) => (await copyInto(net, draft, projectId).run()).join();
+  t.notRegex(await notesIn('b'), /left out/);
+  for (const { row } of draft.list('network.floatingip')) row.forwarding.rules[0].portProjectId = 'other';
+  t.regex(await notesIn('c'), /10.0.0.7, a port of another project, is left out/);
+});

@@ -233,6 +233,13 @@ test('a process is killed if it is of another epoch, or cannot give up a volume 
   ]);
 });
 
+test('an outdated copy is stopped by force', async (t) => {
+  const [parts, asked] = [await openMachineParts(), []];
+  parts.hypervisor.setPower = async (...call) => void asked.push(call);
+  await checkCopy(parts, await parts.change({ epoch: 2 }));
+  t.deepEqual(asked, [[serverId, 'stopped', { isForced: true }]]);
+});
+
 test("a rewind grows a disk to the point's size and brings back its image, while the job is this host's", (t) => {
   const source = { diskId: 'x', snapshotId: 'p' };
   const job = { kind: 'rewind', undoPointId: 'u', disks: [{ diskId: 'root', source }] };

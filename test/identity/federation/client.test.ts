@@ -1,6 +1,6 @@
 /** shoal as a provider's client, without sockets: how it authenticates, what it checks, and what it keeps in a browser. */
 import test from 'ava';
-import { clientFetch, deviceGrant } from '../../../agent/identity/federation/client-fetch.ts';
+import { clientFetch, deviceGrant, refusesClient } from '../../../agent/identity/federation/client-fetch.ts';
 import { cookieOf, loginInCookie, receiverOf } from '../../../agent/identity/federation/login-state.ts';
 import { applyRules, checkRules } from '../../../agent/identity/federation/mapping.ts';
 import { explain } from '../../../agent/identity/federation/provider-errors.ts';
@@ -179,4 +179,11 @@ test('a rule names a group by id or in a domain, from any plain value, up to 1,0
   const projects = [{ name: '{0}', roles: [{ name: 'r' }] }];
   t.is(applyRules(rulesOf({ projects }), { x }).roles.length, 1000);
   t.throws(() => applyRules(rulesOf({ projects, group_ids: 'g' }), { x }), { message: /more than 1000/ });
+});
+
+test("a 401 blames the client's secret, unless it names another cause", (t) => {
+  t.deepEqual(
+    [undefined, 'access_denied', 'invalid_grant'].map((error) => refusesClient(401, error)),
+    [true, true, false],
+  );
 });

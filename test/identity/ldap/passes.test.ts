@@ -256,3 +256,16 @@ test('of two open entries with one name, the one that has it keeps it', (t) => {
     created: [[newcomer, 'new']],
   });
 });
+
+test('a group whose creation another host overtakes is counted as skipped, and comes with the next pass', async (t) => {
+  const { pass, directory } = await open({ ann: {} }, { g: {} });
+  const { groups } = directory;
+  const { create } = groups;
+  groups.create = async (scope, row) => {
+    groups.create = create;
+    await groups.settleId(scope, row.id);
+    return create(scope, row);
+  };
+  t.deepEqual(await pass(), { users_created: 1, skipped: 1 });
+  t.deepEqual(await pass(), { groups_created: 1 });
+});
