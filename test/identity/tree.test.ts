@@ -1,5 +1,6 @@
 import test from 'ava';
 import { fakeTables } from '../fake/tables.ts';
+import { openCalls, roleId } from './calls.ts';
 import { hookedTables } from './hooked-tables.ts';
 import { adminPassword, itemsOf, type Json, openHost, openWorld } from './world.ts';
 
@@ -39,6 +40,24 @@ test('project tree: parents and what is below, as lists and as ids', async (t) =
   t.deepEqual(below.map(({ project }) => String(project?.name)).sort(), ['b', 'c', 'd']);
   t.is((await asAdmin('GET', `/v3/projects/${a}?subtree_as_ids&subtree_as_list`)).status, 400);
   t.deepEqual(names((await asAdmin('GET', `/v3/projects?parent_id=${a}`)).body.projects), ['b', 'd']);
+});
+
+test("project tree: a member's lists have only her projects, and a reader's have all", async (t) => {
+  const { admin, as, userId, projectId } = await openCalls(t);
+  const id = await admin.make('project', { name: 'middle', parent_id: projectId });
+  const hers = await admin.make('project', { name: 'hers', parent_id: id });
+  const other = await admin.make('project', { name: 'other', parent_id: id });
+  for (const target of [`projects/${id}`, `projects/${hers}`, 'domains/default', 'system'])
+    await admin(`PUT ${target}/users/${userId}/roles/${roleId('reader')}`);
+  const seenBy = async (caller) => {
+    const { parents, subtree } = await caller.get(`projects/${id}?parents_as_list&subtree_as_list`);
+    return [...parents, ...subtree].map(({ project }) => project.name).sort();
+  };
+  const ann = await as('ann', { project: { id } });
+  t.deepEqual(await seenBy(ann), ['ann-project', 'hers']);
+  t.deepEqual((await ann.get(`projects/${id}?subtree_as_ids`)).subtree, { [hers]: null, [other]: null });
+  for (const scope of [{ domain: { id: 'default' } }, { system: { all: true } }])
+    t.deepEqual(await seenBy(await as('ann', scope)), ['Default', 'ann-project', 'hers', 'other']);
 });
 
 test('project tree: a branch is deleted from its leaves and enabled from its root', async (t) => {

@@ -150,10 +150,13 @@ export const serveProject = (context: IdentityContext): void => {
     return { body: { project: showProject(request.origin, row) } };
   });
 
-  http.serve(show, async ({ origin, query, params: { projectId = '' } }) => {
+  http.serve(show, async (request) => {
+    const { projectId = '' } = request.params;
     const row = await projectAt(directory, projectId);
     return {
-      body: { project: { ...showProject(origin, row), ...(await relatives(directory, origin, query, row)) } },
+      body: {
+        project: { ...showProject(request.origin, row), ...(await relatives(directory, request, row)) },
+      },
     };
   });
 
