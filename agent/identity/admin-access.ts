@@ -4,7 +4,7 @@
  */
 import { ShoalError } from '../../proto/error.ts';
 import { newHexId } from '../../proto/ids.ts';
-import { defaultDomainId as domainId } from './built-in.ts';
+import { builtInId, defaultDomainId as domainId } from './built-in.ts';
 import type { IdentityContext } from './context.ts';
 import { type Directory, everywhere } from './directory.ts';
 import { actorKey } from './grants.ts';
@@ -56,7 +56,7 @@ export const openAdminAccess = ({
   passwords,
   lockout,
 }: Pick<IdentityContext, 'runtime' | 'directory' | 'passwords' | 'lockout'>): AdminAccess => {
-  const { domains, projects, users, roles, grants, applications } = directory;
+  const { domains, projects, users, roles, rules, grants, applications } = directory;
 
   /** Applies `repair` to the record with the id or name of `fresh`, after creating it if there is none. */
   const restore = async <Row extends Named>(
@@ -92,6 +92,7 @@ export const openAdminAccess = ({
       });
       const fresh = () => ({ id: newHexId(), name, extra: {} });
       const newDomain = { id: domainId, name: 'Default', description: '', enabled: true, extra: {} };
+      const newRole = { ...fresh(), description: null };
       const newProject = {
         ...fresh(),
         description: '',
@@ -111,7 +112,12 @@ export const openAdminAccess = ({
       };
 
       await restore('domain', domains, everywhere, newDomain, enable);
-      const role = await restore('role', roles, everywhere, { ...fresh(), description: null }, (row) => row);
+      // The rule comes first, because a repeat leaves the rules of an existing role alone.
+      if (!(await roles.find(everywhere, name)))
+        await directory.changing('inferences', everywhere, () =>
+          rules.add(newRole.id, builtInId('role manager')),
+        );
+      const role = await restore('role', roles, everywhere, newRole, (row) => row);
       const project = await restore('project', projects, domainId, newProject, enable);
       const user = await restore('user', users, domainId, newUser, withPassword);
       const actor = { kind: 'user', id: user.id } as const;

@@ -33,6 +33,17 @@ for (const [damage, line, body] of [
     await admin.refused('GET users', /^401/);
   });
 
+for (const [what, path, expected] of [
+  ['restores what a deleted role admin implied', '', ['admin', 'manager', 'member', 'reader']],
+  ['leaves the rules of an existing role admin alone', `/implies/${roleId('manager')}`, ['admin']],
+])
+  test(`a reset ${what}`, async (t) => {
+    const { admin, host } = await openCalls(t);
+    await admin(`DELETE roles/${roleId('admin')}${path}`);
+    await host.identity.adminAccess.resetPassword('secret');
+    t.deepEqual(sorted((await host.identity.issueAdminToken()).principal.roles), expected);
+  });
+
 test('a reset ends a lockout and the need for a code, and the socket gives working credentials', async (t) => {
   const { admin, host, as, projectId } = await openCalls(t, { lockoutFailures: 1, lockoutSeconds: 0 });
   const { adminAccess, issueAdminToken } = host.identity;
