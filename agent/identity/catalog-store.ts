@@ -114,6 +114,12 @@ const openShares = (tables: Tables, changed: (projectId: string) => void): Share
   };
 };
 
+/** Comes before the deletion of what is shared, so that a request that breaks off can be repeated. */
+export const unshare = async (shares: Shares, share: Share): Promise<void> => {
+  for (let ids = await shares.projectsOf(share); ids.length > 0; ids = await shares.projectsOf(share))
+    for (const projectId of ids) await shares.remove(projectId, share);
+};
+
 export const openCatalogStore = ({
   runtime,
   tables,

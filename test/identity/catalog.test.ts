@@ -97,6 +97,16 @@ test('regions: below each other, made by an endpoint that names one, deleted whe
   t.is((await asAdmin('DELETE', '/v3/regions/made')).status, 204);
 });
 
+test('regions: none can be moved below itself', async (t) => {
+  const { asAdmin } = await open(t);
+  const move = async (id: string, parent_region_id: string) =>
+    (await asAdmin('PATCH', `/v3/regions/${id}`, { region: { parent_region_id } })).status;
+  for (const id of ['a', 'b', 'c']) await asAdmin('POST', '/v3/regions', { region: { id } });
+  t.deepEqual([await move('b', 'a'), await move('c', 'b')], [200, 200]);
+  for (const parent of ['a', 'b', 'c']) t.is(await move('a', parent), 400);
+  t.is(await move('c', 'a'), 200);
+});
+
 test('endpoint filter: a project that was given endpoints sees no others, until they are taken back', async (t) => {
   const { catalog, addEndpoint, asAdmin, projectId } = await open(t);
   const endpoint = idOf(await addEndpoint(), 'endpoint');

@@ -99,6 +99,16 @@ test("a project's endpoints are those that it was given, singly or through a gro
   t.deepEqual(await admin.get(`${groupAt}/projects`), []);
 });
 
+test('a project sees the whole catalog again once its endpoints are deleted, singly or with their service', async (t) => {
+  const { admin, ann, add, service_id, projectId } = await open(t);
+  const [first, second] = [await add(), await add()];
+  for (const { id } of [first, second]) await admin(`PUT OS-EP-FILTER/projects/${projectId}/endpoints/${id}`);
+  await admin(`DELETE endpoints/${first.id}`);
+  t.deepEqual(sorted(await ann.get('auth/catalog'), 'type'), ['dns']);
+  await admin(`DELETE services/${service_id}`);
+  t.deepEqual(sorted(await ann.get('auth/catalog')), sorted(await admin.get('services')));
+});
+
 test('limits show all their fields, and a change keeps the other fields and limits', async (t) => {
   const { admin, service_id, projectId, links, said } = await open(t);
   const region_id = await admin.make('region', { id: 'north' });

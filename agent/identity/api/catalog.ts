@@ -5,7 +5,7 @@ import { newHexId } from '../../../proto/ids.ts';
 import { identityRoutes } from '../../../proto/rest/identity.ts';
 import { mapLimit } from '../../base/map-limit.ts';
 import type { Call } from '../../http/frame.ts';
-import type { EndpointRow, RegionRow, ServiceRow } from '../catalog-store.ts';
+import { type EndpointRow, type RegionRow, type ServiceRow, unshare } from '../catalog-store.ts';
 import type { IdentityContext } from '../context.ts';
 import { badRequest, conflict, notFound } from '../error.ts';
 import { readsMax } from '../limits.ts';
@@ -51,6 +51,14 @@ const byHand = (what: string, id: string): ShoalError =>
     `Cannot change ${what} ${id}: it is built in and derived from the cluster's settings`,
   );
 
+/** A region and all above it. It ends even if the stored parents form a circle. */
+const withParents = (regions: readonly RegionRow[], id: string): ReadonlySet<string> => {
+  const parents = new Map(regions.map((row) => [row.id, row.parentId]));
+  const ids = new Set([id]);
+  for (const one of ids) ids.add(parents.get(one) ?? one);
+  return ids;
+};
+
 export const serveCatalog = (context: IdentityContext): void => {
   const { http, store, catalog } = context;
   const { region, service, endpoint } = identityRoutes;
@@ -82,6 +90,10 @@ export const serveCatalog = (context: IdentityContext): void => {
   };
   const change = <Result>(request: Call, action: string, id: string, work: () => Promise<Result>) =>
     request.journaled(action, id, () => store.changing(work));
+  const removeEndpoint = async (id: string): Promise<void> => {
+    await unshare(store.shares, `endpoint/${id}`);
+    await store.endpoints.delete(id);
+  };
 
   http.serve(region.list, async (request) => {
     const { origin, query } = request;
@@ -136,6 +148,8 @@ export const serveCatalog = (context: IdentityContext): void => {
     const asked = request.body.region;
     mustBeAdded('region', [catalog.builtIn(request.origin).region], regionId);
     const parentId = await parentOf(request.origin, asked.parent_region_id);
+    if (parentId !== null && withParents(await store.regions.list(), parentId).has(regionId))
+      throw badRequest(`Cannot put region ${regionId} below ${parentId}: it would be below itself`);
     const row = await change(request, 'region.update', regionId, () =>
       store.regions.change(regionId, (present) => ({
         ...present,
@@ -205,7 +219,7 @@ export const serveCatalog = (context: IdentityContext): void => {
     await change(request, 'service.delete', serviceId, async () => {
       await store.services.delete(serviceId);
       const its = (await store.endpoints.list()).filter((one) => one.serviceId === serviceId);
-      await mapLimit(its, readsMax, ({ id }) => store.endpoints.delete(id));
+      await mapLimit(its, readsMax, ({ id }) => removeEndpoint(id));
     });
     return {};
   });
@@ -283,7 +297,7 @@ export const serveCatalog = (context: IdentityContext): void => {
   http.serve(endpoint.remove, async (request) => {
     const { endpointId = '' } = request.params;
     mustBeAdded('endpoint', catalog.builtIn(request.origin).endpoints, endpointId);
-    await change(request, 'endpoint.delete', endpointId, () => store.endpoints.delete(endpointId));
+    await change(request, 'endpoint.delete', endpointId, () => removeEndpoint(endpointId));
     return {};
   });
 };

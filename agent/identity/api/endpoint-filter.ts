@@ -6,7 +6,7 @@ import { identityRoutes } from '../../../proto/rest/identity.ts';
 import { mapLimit } from '../../base/map-limit.ts';
 import type { Call } from '../../http/frame.ts';
 import { fitsGroup } from '../catalog.ts';
-import type { EndpointGroupRow, EndpointRow, Share } from '../catalog-store.ts';
+import { type EndpointGroupRow, type EndpointRow, type Share, unshare } from '../catalog-store.ts';
 import type { IdentityContext } from '../context.ts';
 import { isDefined } from '../effective.ts';
 import { notFound } from '../error.ts';
@@ -85,11 +85,9 @@ export const serveEndpointFilter = (context: IdentityContext): void => {
   http.serve(endpointGroup.remove, async (request) => {
     const { endpointGroupId: id = '' } = request.params;
     await groupAt(id);
-    // A project without the group it was given would see all endpoints again, so its share goes with the group.
     await change(request, 'endpoint_group.delete', id, async () => {
+      await unshare(store.shares, `group/${id}`);
       await store.groups.delete(id);
-      for (const projectId of await store.shares.projectsOf(`group/${id}`))
-        await store.shares.remove(projectId, `group/${id}`);
     });
     return {};
   });
