@@ -11,6 +11,7 @@ import { hash } from 'node:crypto';
 import type { Registers, Tables } from '../table/port.ts';
 import { builtInServiceId } from './built-in.ts';
 import { type Collection, openCollection } from './collection.ts';
+import type { Directory } from './directory.ts';
 
 export interface Resource {
   readonly serviceId: string;
@@ -48,6 +49,13 @@ export const isSameResource = (a: Resource, b: Resource): boolean =>
 
 export const limitIdOf = ({ kind, id }: LimitRow['owner'], { serviceId, regionId, name }: Resource): string =>
   hash('sha256', JSON.stringify([kind, id, serviceId, regionId, name]), 'hex').slice(0, 32);
+
+/** Undefined: the owner is gone, and the limit with it. */
+export const domainOf = async (
+  directory: Directory,
+  { kind, id }: LimitRow['owner'],
+): Promise<string | undefined> =>
+  kind === 'project' ? (await directory.project(id))?.domainId : (await directory.domain(id))?.id;
 
 /** The only built-in service that has limits. */
 export const imageServiceId = builtInServiceId('image');

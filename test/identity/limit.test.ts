@@ -142,6 +142,17 @@ test('limits: a project sees its own, and they go with it and with their service
   t.deepEqual(await names(), []);
 });
 
+for (const kind of ['project', 'domain'])
+  test(`limits: that of a ${kind} keeps its registered limit only until the ${kind} is deleted`, async (t) => {
+    const { asAdmin, register, limit } = await open(t);
+    const [registered] = itemsOf((await register({ resource_name: 'zones' })).body.registered_limits);
+    const { body } = await asAdmin('POST', `/v3/${kind}s`, { [kind]: { name: 'other', enabled: false } });
+    await limit({ project_id: undefined, [`${kind}_id`]: body[kind]?.id });
+    t.is((await asAdmin('DELETE', `/v3/registered_limits/${registered?.id}`)).status, 403);
+    await asAdmin('DELETE', `/v3/${kind}s/${body[kind]?.id}`);
+    t.is((await asAdmin('DELETE', `/v3/registered_limits/${registered?.id}`)).status, 204);
+  });
+
 test('limits: a fork has no room for images where its original has a limit', async (t) => {
   const { register, limit, projectId, host } = await open(t);
   const [count, size] = ['image_count_total', 'image_size_total'].map((resource_name) => ({

@@ -7,6 +7,7 @@ import { badRequest, forbidden, notFound } from '../error.ts';
 import { readsMax } from '../limits.ts';
 import { boundDomain } from '../policy.ts';
 import {
+  domainOf,
   imageServiceId,
   isSameResource,
   type LimitRow,
@@ -35,20 +36,17 @@ export const serveLimit = (context: IdentityContext): void => {
   const { unified } = store;
   const { limit } = identityRoutes;
 
-  /** Undefined: the owner is gone, and the limit with it. */
-  const domainOf = async ({ kind, id }: LimitRow['owner']): Promise<string | undefined> =>
-    kind === 'project' ? (await directory.project(id))?.domainId : (await directory.domain(id))?.id;
   /** Of the own project or domain, and of all for those who look after the cloud. */
   const maySee = async (caller: Principal, { owner }: LimitRow): Promise<boolean> => {
     if (isAdmin(caller) || isSystemReader(caller)) return true;
     const { scope } = caller;
     if (scope.kind === 'project') return owner.kind === 'project' && owner.id === scope.id;
     const domain = boundDomain(caller);
-    return domain !== undefined && (await domainOf(owner)) === domain;
+    return domain !== undefined && (await domainOf(directory, owner)) === domain;
   };
   const limitAt = async (id: string): Promise<LimitRow> => {
     const row = await unified.limits.get(id);
-    if (!row || (await domainOf(row.owner)) === undefined) throw notFound('limit', id);
+    if (!row || (await domainOf(directory, row.owner)) === undefined) throw notFound('limit', id);
     return row;
   };
 
@@ -84,7 +82,8 @@ export const serveLimit = (context: IdentityContext): void => {
     const seen = await mapLimit(
       rows,
       readsMax,
-      async (row) => (await domainOf(row.owner)) !== undefined && (await maySee(principalOf(request), row)),
+      async (row) =>
+        (await domainOf(directory, row.owner)) !== undefined && (await maySee(principalOf(request), row)),
     );
     const left = rows.filter((_, i) => seen[i]);
     return {
@@ -116,7 +115,7 @@ export const serveLimit = (context: IdentityContext): void => {
       };
     });
     for (const { owner } of rows)
-      if ((await domainOf(owner)) === undefined)
+      if ((await domainOf(directory, owner)) === undefined)
         throw badRequest(`Could not find ${owner.kind}: ${owner.id}.`);
     await request.journaled('limit.create', rows.map(({ id }) => id).join(), async () => {
       const made: string[] = [];

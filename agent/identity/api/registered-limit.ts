@@ -5,7 +5,13 @@ import { imageLimitNames } from '../../../proto/rest/image-limits.ts';
 import type { IdentityContext } from '../context.ts';
 import { badRequest, conflict, forbidden, notFound } from '../error.ts';
 import { registeredLimitsMax } from '../limits.ts';
-import { imageServiceId, isSameResource, type RegisteredLimitRow, type Resource } from '../unified-limits.ts';
+import {
+  domainOf,
+  imageServiceId,
+  isSameResource,
+  type RegisteredLimitRow,
+  type Resource,
+} from '../unified-limits.ts';
 import { type Filters, listed, matches } from './list-dialect.ts';
 import { selfOf } from './render.ts';
 
@@ -40,7 +46,7 @@ const show = (origin: string, { id, resource, amount, description }: RegisteredL
 });
 
 export const serveRegisteredLimit = (context: IdentityContext): void => {
-  const { http, store, catalog } = context;
+  const { http, directory, store, catalog } = context;
   const { unified } = store;
   const { registeredLimit } = identityRoutes;
 
@@ -61,8 +67,11 @@ export const serveRegisteredLimit = (context: IdentityContext): void => {
     if (regionId !== null && regionId !== own.region.id && !(await store.regions.get(regionId)))
       throw badRequest(`Could not find region: ${regionId}.`);
   };
-  const isUsed = async ({ resource }: RegisteredLimitRow): Promise<boolean> =>
-    (await unified.limits.list()).some((one) => isSameResource(one.resource, resource));
+  const isUsed = async ({ resource }: RegisteredLimitRow): Promise<boolean> => {
+    for (const one of await unified.limits.list())
+      if (isSameResource(one.resource, resource) && (await domainOf(directory, one.owner))) return true;
+    return false;
+  };
   const inUse = (id: string) =>
     forbidden(`update or delete registered limit ${id}, project limits depend on it`);
   /**
