@@ -4,6 +4,7 @@
  * is joined by those that it implies.
  */
 import { mapLimit } from '../base/map-limit.ts';
+import { isClosed } from './copies.ts';
 import { type Directory, everywhere } from './directory.ts';
 import { placesAbove } from './effective.ts';
 import { type Actor, type Grant, grantKey, type Target, targetKey } from './grants.ts';
@@ -38,6 +39,12 @@ const below = async (
   { id, isDomain, domainId }: ProjectRow,
 ): Promise<readonly ProjectRow[]> =>
   isDomain ? directory.projects.list(id) : directory.tree.subtree({ id, domainId });
+
+/** The projects that inherit roles from this project or domain. */
+export const heirsOf = async (directory: Directory, id: string): Promise<readonly ProjectRow[]> => {
+  const top = await directory.project(id);
+  return top ? (await below(directory, top)).filter((row) => !isClosed(row)) : [];
+};
 
 /** Everyone's, by walking all users and groups: there is no index of all grants, and few ask for it. */
 const ofEveryone = async (directory: Directory): Promise<readonly Grant[]> => {
@@ -105,8 +112,7 @@ const perMember = async (
 const perProject = async (directory: Directory, grant: Assignment): Promise<readonly Assignment[]> => {
   const { target } = grant;
   if (!grant.inherited || target.kind === 'system') return grant.inherited ? [] : [grant];
-  const top = await directory.project(target.id);
-  const rows = top ? await below(directory, top) : [];
+  const rows = await heirsOf(directory, target.id);
   return rows.map(({ id }) => ({
     ...grant,
     target: { kind: 'project', id },

@@ -1,5 +1,6 @@
 /** What a user can get a token for: all projects and domains with a role from whatever source. */
 import { mapLimit } from '../base/map-limit.ts';
+import { heirsOf } from './assignments.ts';
 import type { Directory } from './directory.ts';
 import { grantsOf, isDefined, tokenRoles } from './effective.ts';
 import type { Grant } from './grants.ts';
@@ -31,11 +32,9 @@ export const projectsFor = async (directory: Directory, userId: string): Promise
   const grants = await livingGrants(directory, userId);
   const found = await mapLimit(grants, readsMax, async ({ target, inherited }) => {
     if (target.kind === 'system') return [];
-    if (target.kind === 'domain') return inherited ? directory.projects.list(target.id) : [];
-    const project = await directory.project(target.id);
-    if (!project) return [];
-    if (!inherited) return [project];
-    return project.isDomain ? directory.projects.list(project.id) : directory.tree.subtree(project);
+    if (inherited) return heirsOf(directory, target.id);
+    const project = target.kind === 'project' && (await directory.project(target.id));
+    return project ? [project] : [];
   });
   const projects = [...new Map(found.flat().map((row) => [row.id, row])).values()];
   const open = await openDomains(

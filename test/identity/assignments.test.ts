@@ -96,6 +96,19 @@ test('a user reaches the enabled projects and domains on which a role still give
   t.deepEqual(await admin.get('auth/system'), [{ all: true }]);
 });
 
+test("a drill's copy is listed for a role on it, and not for an inherited one", async (t) => {
+  const { admin, ann, host, userId, projectId } = await openCalls(t);
+  const id = 'b'.repeat(32);
+  const effective = `role_assignments?effective&user.id=${userId}&scope.project.id=${id}`;
+  await host.identity.ownProjects.create({ id, name: 'drill', originalId: projectId });
+  await admin(`PUT OS-INHERIT/domains/default/users/${userId}/roles/${reader}/inherited_to_projects`);
+  t.deepEqual(sorted(await ann.get('auth/projects')), ['admin', 'ann-project']);
+  t.deepEqual(await admin.get(effective), []);
+  await admin(`PUT projects/${id}/users/${userId}/roles/${reader}`);
+  t.deepEqual(sorted(await ann.get('auth/projects')), ['admin', 'ann-project', 'drill']);
+  t.is((await admin.get(effective)).length, 1);
+});
+
 test('a rule of implied roles names both roles', async (t) => {
   const { admin, links, said } = await openCalls(t);
   const id = await admin.make('role', { name: 'own', domain_id: 'default' });
