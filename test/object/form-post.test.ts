@@ -93,3 +93,18 @@ test('form: one that was not signed so, is late, or asks for more than was signe
   });
   t.is(broken.status, 400);
 });
+
+test('form: the slash that ends a signed prefix cannot be left out', async (t) => {
+  const served = await serveObjects(t);
+  await ready(served);
+  t.is((await send(served, '/c/up', form({ per: 'A' }))).status, 401);
+  t.is((await send(served, '/c/', form({ a: 'A' }, { path: '/v1/AUTH_p1/c/' }))).status, 201);
+});
+
+test('form: a redirect after the files does not replace the signed one', async (t) => {
+  const served = await serveObjects(t);
+  await ready(served);
+  const data = form({ a: 'A' }, { redirect: '/signed' });
+  data.append('redirect', '/other');
+  t.is((await send(served, '/c/up/', data)).headers.get('location'), '/signed?status=201&message=');
+});

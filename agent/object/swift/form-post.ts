@@ -47,7 +47,9 @@ const checkSignature = async (context: Context, path: ObjectPath, fields: Fields
   if (expiresSeconds === undefined) return refuse('expired not an integer');
   if (expiresSeconds * 1000 <= context.runtime.clock.wallMs()) return unauthorized('Form Expired');
   const name = `/v1/${accountOf(path.project)}/${path.container}${path.object === '' ? '' : `/${path.object}`}`;
-  const forms = [name, `${name}/`].flatMap((form) => [form, `${apiPrefix.object}${form}`]);
+  // After a prefix the slash counts: a form for `up/` must not write `upper`.
+  const names = path.object === '' ? [name, `${name}/`] : [name];
+  const forms = names.flatMap((form) => [form, `${apiPrefix.object}${form}`]);
   const texts = forms.map((form) => [form, redirect, size, count, expires].join('\n'));
   const keys = await signingKeys(context, path.project, path.container);
   if (!signedBy(fields.signature ?? '', texts, keys)) return unauthorized('Invalid Signature');
@@ -102,7 +104,8 @@ export const postForm = async (context: Context, request: Ask): Promise<ApiAnswe
   try {
     for await (const part of formParts(request.stream, headerText(request.headers, 'content-type') ?? '')) {
       if (part.kind === 'field') {
-        fields[part.name.toLowerCase()] = part.value;
+        const name = part.name.toLowerCase();
+        if (!signed || name !== 'redirect') fields[name] = part.value;
         continue;
       }
       // A file input that was left empty.
