@@ -6,7 +6,7 @@ import { apiPrefix } from '../../../proto/rest/route.ts';
 import type { ApiAnswer } from '../../http/port.ts';
 import { latestMs } from '../../runtime/deletion.ts';
 import { type Context, openPlace, placeOf } from '../context.ts';
-import { headerText } from '../metadata.ts';
+import { headerText, manifestHeader } from '../metadata.ts';
 import { encodeManifest, rawManifest } from '../multipart/manifest.ts';
 import { encodeWhole } from '../name.ts';
 import type { Link } from '../object-row.ts';
@@ -206,7 +206,11 @@ export const updateObject = async (context: Context, request: Ask): Promise<ApiA
   let link: Link | undefined;
   await context.objects.post(place, (old) => {
     link = old.link;
-    return factsOfPost(request.headers, nowMs, old);
+    const facts = factsOfPost(request.headers, nowMs, old);
+    // The header decides which bytes the version returns.
+    if (place.locking && facts.kept[manifestHeader] !== old.kept[manifestHeader])
+      throw new ShoalError('CONFLICT', 'Cannot change X-Object-Manifest in a container that has object lock');
+    return facts;
   });
   record(context, request, 'object.update', path);
   if (link) return sentOn(request, link);

@@ -210,3 +210,16 @@ test('Swift cannot suspend versioning under object lock', async (t) => {
   for (const method of ['POST', 'PUT']) t.is((await set(method, 'false')).status, 409);
   t.is(text((await call('GET', '/vault?versioning')).xml, 'Status'), 'Enabled');
 });
+
+test('a Swift POST cannot give a version other content under object lock', async (t) => {
+  const { call, swift } = await locking(t);
+  await call('PUT', '/vault/a', { body: 'kept' });
+  const post = (name: string): Promise<Response> =>
+    fetch(`${swift}/vault/a`, {
+      method: 'POST',
+      headers: { 'x-auth-token': 'member:p1', [name]: 'vault/b' },
+    });
+  t.is((await post('x-object-meta-see')).status, 202);
+  t.is((await post('x-object-manifest')).status, 409);
+  t.is((await call('GET', '/vault/a')).text, 'kept');
+});
