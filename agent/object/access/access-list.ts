@@ -36,6 +36,9 @@ export const parseAccessList = (header: string, text: string): string => {
     .join(',');
 };
 
+/** Anybody can send any referrer, and `*:*` is S3's group of all authenticated users. */
+export const isPublicEntry = (entry: string): boolean => entry === '*:*' || /^\.r:(?!-)/.test(entry);
+
 const hostOf = (referrer: string | undefined): string => {
   try {
     return new URL(referrer ?? '').hostname;
@@ -122,8 +125,8 @@ export const listAllows = (
   project: string,
   isOpen = true,
 ): boolean => {
-  const entries = list.split(',').filter((entry) => entry !== '');
-  const byReferrer = isOpen && referrerAllowed(entries, caller.referrer);
+  const entries = list.split(',').filter((entry) => entry !== '' && (isOpen || !isPublicEntry(entry)));
+  const byReferrer = referrerAllowed(entries, caller.referrer);
   if (byReferrer && (use === 'object' || entries.includes('.rlistings'))) return true;
   return (
     caller.principal !== undefined && principalAllowed(entries, caller.principal, project, caller.idsOnly)

@@ -3,7 +3,7 @@
 import { ShoalError } from '../../../proto/error.ts';
 import { parseBoolean } from '../../base/boolean.ts';
 import type { ApiAnswer } from '../../http/port.ts';
-import { parseAccessList } from '../access/access-list.ts';
+import { isPublicEntry, parseAccessList } from '../access/access-list.ts';
 import { checkQuotaValues } from '../access/quota.ts';
 import { authorize, type Context, checkNotDenied, isTrusted, openContainer } from '../context.ts';
 import { headerText, headerValue, type Metadata, mergeMetadata, metadataHeaders } from '../metadata.ts';
@@ -94,7 +94,14 @@ const changeOf =
     const list = (name: 'Read' | 'Write', before: string): string => {
       if (headers[`x-remove-container-${name.toLowerCase()}`] !== undefined) return '';
       const text = headerText(headers, `x-container-${name.toLowerCase()}`);
-      return text === undefined ? before : parseAccessList(`X-Container-${name}`, text);
+      if (text === undefined) return before;
+      const parsed = parseAccessList(`X-Container-${name}`, text);
+      if (old?.bucket?.publicAccess?.blockAcls && parsed.split(',').some(isPublicEntry))
+        throw new ShoalError(
+          'FORBIDDEN',
+          `Cannot make X-Container-${name} public: the bucket has BlockPublicAcls`,
+        );
+      return parsed;
     };
     const [versions, archive] = [versionsAsked(headers, old), oldVersionsAsked(headers, old)];
     if (versions === 'enabled' && archive)

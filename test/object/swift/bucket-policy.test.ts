@@ -97,3 +97,20 @@ test('a dynamic large object gives no segment that the policy denies', async (t)
   t.is(await status('GET', '/large'), 403);
   t.is((await call('GET', '/reef/large')).code, 'AccessDenied');
 });
+
+for (const [list, set, read] of [
+  ['.r:*', 403, 403],
+  ['*:*', 403, 403],
+  ['p2:*', 204, 200],
+] as const)
+  test(`under a public access block, setting the ACL ${list} gets ${set} and using it ${read}`, async (t) => {
+    const { call, status } = await open(t);
+    await call('PUT', '/reef/a');
+    t.is(await status('POST', '', { 'x-container-read': list }), 204);
+    const flags = '<BlockPublicAcls>true</BlockPublicAcls><IgnorePublicAcls>true</IgnorePublicAcls>';
+    await call('PUT', '/reef?publicAccessBlock', {
+      body: `<PublicAccessBlockConfiguration>${flags}</PublicAccessBlockConfiguration>`,
+    });
+    t.is(await status('POST', '', { 'x-container-read': list }), set);
+    t.is(await status('GET', '/a', { 'x-auth-token': 'member:p2' }), read);
+  });
