@@ -40,3 +40,18 @@ test('notices: each host is told only of the chunks that it missed', async (t) =
     [other, idOf(2)],
   ]);
 });
+
+test('notices: one that did not arrive is sent again', async (t) => {
+  let calls = 0;
+  const notices = tells({
+    store: memoryKeyValue(),
+    ring: { partitionOf: () => 0, owners: () => [host] },
+    members: { isReachable: () => true },
+    ask: async () => calls++ === 0 && Promise.reject(new Error('No answer')),
+  });
+  await notices.add(host, [idOf(1)]);
+  for (const left of [1, 0]) {
+    await notices.deliver(new AbortController().signal);
+    t.is(notices.count, left);
+  }
+});

@@ -3,15 +3,18 @@ import test from 'ava';
 import { openCatalog } from '../../agent/disk/catalog.ts';
 import { buildDisk } from '../../agent/disk/create-disk.ts';
 import { diskBytesMax, pinsMax, snapshotsMax } from '../../agent/disk/limits.ts';
+import { packBytes } from '../../agent/disk/pack/pack-reader.ts';
 import { withFilledPoints, withoutSnapshot, withPendingPoint } from '../../agent/disk/point-entries.ts';
 import { blockBytes, pointsMax } from '../../agent/disk/port.ts';
+import { openPortableDisks } from '../../agent/disk/portable.ts';
 import { emptyRoot, openRecords } from '../../agent/disk/record.ts';
 import { revertDisk } from '../../agent/disk/revert.ts';
 import { withHolder } from '../../agent/disk/takeover.ts';
 import { storedBytesByProject } from '../../agent/disk/usage.ts';
-import { fail, outcomeOf, range, runtime, signal } from '../chunk/virtual-runtime.ts';
+import { fail, idOf, outcomeOf, range, runtime, signal } from '../chunk/virtual-runtime.ts';
 import { useVirtualTime } from '../fake/steady-time.ts';
 import { fakeTables } from '../fake/tables.ts';
+import { memoryStore } from './memory-store.ts';
 
 useVirtualTime(test);
 
@@ -209,4 +212,22 @@ test('usage: each project has the sum of its own disks', async (t) => {
   const sum = (until) => storedBytesByProject(runtime.timers, records, inventory, until);
   t.deepEqual(Object.fromEntries(await sum(signal)), { p: 3, q: 4 });
   await t.throwsAsync(sum(AbortSignal.abort(new Error('stopped'))));
+});
+
+test("adopt: a compressed piece is an image's, even with the length of a pack", async (t) => {
+  const areImages = [];
+  const { parts } = await open(
+    {},
+    { ...memoryStore().store, inventory: { share: async (_, { isImage }) => areImages.push(isImage) } },
+  );
+  const length = packBytes(1);
+  await openPortableDisks(parts).adopt('e', {
+    current: { projectId: 'p', sizeBytes, root: emptyRoot },
+    snapshots: [],
+    chunks: [
+      { id: idOf(1), length },
+      { id: idOf(2), length, zstdBytes: 9 },
+    ],
+  });
+  t.deepEqual(areImages, [undefined, true]);
 });

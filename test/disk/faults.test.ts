@@ -241,6 +241,21 @@ test('full: a disk with writes in its log opens from the reserve, and takes no m
   await t.throwsAsync(device.write(0, bytes), { code: 'DISK_FULL' });
 });
 
+test('full: a flush that no other host takes fails instead of waiting', async (t) => {
+  await using rig = await startWritten(Buffer.alloc(0));
+  for (const index of [1, 2]) rig.setDown(index, true);
+  await rig.device.write(0, randomBytes(4 * KiB));
+  rig.faults.isKnownFull = true;
+  await until('writes are refused', () =>
+    rig.device.write(0, randomBytes(4 * KiB)).then(
+      () => false,
+      ({ code }) => code === 'DISK_FULL',
+    ),
+  );
+  await t.throwsAsync(rig.device.flush(), { code: 'DISK_FULL' });
+  for (const index of [1, 2]) rig.setDown(index, false);
+});
+
 test('full: a trim frees space behind a stuck log, and lets no new writes into the reserve', async (t) => {
   const bytes = randomBytes(MiB);
   await using rig = await startWritten(bytes, 1);

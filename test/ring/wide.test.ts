@@ -56,3 +56,10 @@ test('wide: copying waits until a quorum of the old wide owners knows the new la
   t.false(may(index.owners(0).slice(0, 2)));
   t.true(may(index.owners(0)));
 });
+
+test('wide: a host does not wait for the old owners of partitions that it does not get', (t) => {
+  const old = layoutOf('a a a a a');
+  const live = [old, layoutAfter(old, old.members.slice(1), '')];
+  const may = (host) => mayCopy({ ...emptyHistory, live }, indexOf(...live), host.hostId, () => false);
+  t.deepEqual(old.members.slice(0, 2).map(may), [true, false]);
+});

@@ -33,6 +33,7 @@ test('a filling disk gets the space of deleted rows back, and the store keeps it
   cpSync(running, directory, { recursive: true });
   await store.close();
 
+  t.is(await shrinkStore(join(directory, 'new'), withFree(10)), 0);
   t.is(await shrinkStore(directory, withFree(5_000)), 0);
   await t.throwsAsync(shrinkStore(directory, withFree(10)), { code: 'DISK_FULL' });
   mkdirSync(join(directory, 'compact'));
@@ -41,7 +42,9 @@ test('a filling disk gets the space of deleted rows back, and the store keeps it
   const peek = peekAtStore(directory);
   t.teardown(peek.close);
   t.deepEqual(peek.get(small), small);
-  t.true((await shrinkStore(directory, withFree(500))) > 18 * MiB);
+  const { size } = await reader.stat();
+  const freedBytes = await shrinkStore(directory, withFree(500));
+  t.true(freedBytes > 18 * MiB && freedBytes < size);
   t.is((await reader.stat()).size, 0);
   t.false(existsSync(join(directory, 'compact')));
   t.deepEqual(peek.get(small), small);

@@ -102,3 +102,32 @@ test('pages: of a long one the others send a digest, and their marks only where 
     'an owner that tells no digest',
   );
 });
+
+test("pages: the nearest owner's row counts where a quorum agrees with it, and is settled where it does not", async (t) => {
+  const marks = { near: [1, 1], middle: [1, 2], far: [2, 2] };
+  const owners = Object.keys(marks);
+  const ask = async (host, _layout, { values }) => ({
+    complete: true,
+    rows: marks[host].map((mark, at) => ({
+      sortKey: `${at}`,
+      mark: Uint8Array.of(mark),
+      ...(values && { state }),
+    })),
+  });
+  const poll = async (wish) =>
+    new Map(await Array.fromAsync(owners, async (host) => [host, await wish.ask(host)]));
+  const { entries } = await readPage(
+    { outbox: { ask }, poller: { poll } },
+    {
+      place: { table: 't', partitionKey: 'p' },
+      view: { sets: [{ owners, quorum: 2 }] },
+      range: { limit: 10 },
+      bytesOf: () => 'nearest',
+      settle: async () => 'settled',
+    },
+  );
+  t.deepEqual(
+    entries.map(({ row }) => row),
+    ['nearest', 'settled'],
+  );
+});
