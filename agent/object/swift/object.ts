@@ -4,9 +4,10 @@ import { createHash } from 'node:crypto';
 import { ShoalError } from '../../../proto/error.ts';
 import { apiPrefix } from '../../../proto/rest/route.ts';
 import type { ApiAnswer } from '../../http/port.ts';
-import { latestMs } from '../../runtime/deletion.ts';
+import { earliestMs, latestMs } from '../../runtime/deletion.ts';
 import { type Context, openPlace, placeOf } from '../context.ts';
 import { headerText, manifestHeader } from '../metadata.ts';
+import { lockReason } from '../model/lock.ts';
 import { encodeManifest, rawManifest } from '../multipart/manifest.ts';
 import { encodeWhole } from '../name.ts';
 import type { Link } from '../object-row.ts';
@@ -204,12 +205,18 @@ export const updateObject = async (context: Context, request: Ask): Promise<ApiA
   const { place } = await openPlace(context, 'writeObject', path, caller);
   const nowMs = latestMs(context.runtime.clock);
   let link: Link | undefined;
-  await context.objects.post(place, (old) => {
+  await context.objects.post(place, async (old) => {
     link = old.link;
     const facts = factsOfPost(request.headers, nowMs, old);
     // The header decides which bytes the version returns.
-    if (place.locking && facts.kept[manifestHeader] !== old.kept[manifestHeader])
-      throw new ShoalError('CONFLICT', 'Cannot change X-Object-Manifest in a container that has object lock');
+    if (facts.kept[manifestHeader] !== old.kept[manifestHeader]) {
+      const why = lockReason(
+        await context.objects.lockOf(place, old),
+        earliestMs(context.runtime.clock),
+        false,
+      );
+      if (why) throw new ShoalError('CONFLICT', `Cannot change X-Object-Manifest of this version: ${why}`);
+    }
     return facts;
   });
   record(context, request, 'object.update', path);

@@ -27,11 +27,11 @@ export const openObjectPosts = (
 
   return {
     /** Replaces metadata and kept headers. Throws NOT_FOUND. */
-    async post(place: Place, factsOf: (old: ObjectRow) => NewFacts): Promise<void> {
+    async post(place: Place, factsOf: (old: ObjectRow) => NewFacts | Promise<NewFacts>): Promise<void> {
       await expectPosts(place);
       const row = await get(place);
       const key = postKey(place.name, row.upload);
-      const facts = { ...s3FactsOf(row), ...factsOf(row), changedAtMs: latestMs(runtime.clock) };
+      const facts = { ...s3FactsOf(row), ...(await factsOf(row)), changedAtMs: latestMs(runtime.clock) };
       await expireLater(place, { ...facts, upload: row.upload });
       await posts.put(place.id, key, { ...facts, upload: row.upload });
       const now = await objects.get(place.id, place.name);

@@ -212,8 +212,9 @@ test('Swift cannot suspend versioning under object lock', async (t) => {
 });
 
 test('a Swift POST cannot give a version other content under object lock', async (t) => {
-  const { call, swift } = await locking(t);
-  await call('PUT', '/vault/a', { body: 'kept' });
+  const { call, swift, put, hold } = await locking(t);
+  const id = await put();
+  await hold(id, 'ON');
   const post = (name: string): Promise<Response> =>
     fetch(`${swift}/vault/a`, {
       method: 'POST',
@@ -221,5 +222,7 @@ test('a Swift POST cannot give a version other content under object lock', async
     });
   t.is((await post('x-object-meta-see')).status, 202);
   t.is((await post('x-object-manifest')).status, 409);
-  t.is((await call('GET', '/vault/a')).text, 'kept');
+  t.is((await call('GET', '/vault/a')).text, 'a');
+  await hold(id, 'OFF');
+  t.is((await post('x-object-manifest')).status, 202);
 });
