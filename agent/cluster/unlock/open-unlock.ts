@@ -68,7 +68,12 @@ export const openUnlock = (given: UnlockParts): Unlock => {
     if (!parts || !isOn()) return;
     const inputs = inputsOf(parts);
     verdict = await follow(parts).catch(({ message }: Error) => ({ ...allClear, reboot: [message] }));
-    const isWell = verdict.reboot.length + verdict.risks.length === 0;
+    // A peer that was silent for a moment keeps its old key in the binding, and the inputs may not change again.
+    const hasOldKeys = await readBinding(parts).then(
+      (binding) => binding?.peers.some(({ generation }) => generation < parts.generation()),
+      () => true,
+    );
+    const isWell = verdict.reboot.length + verdict.risks.length === 0 && !hasOldKeys;
     const retryMs = isWell || inputs !== last.inputs ? tickMs : Math.min(2 * last.retryMs, retryMsMax);
     last = { inputs, retryMs, dueMs: runtime.clock.monotonicMs() + (isWell ? passEveryMs : retryMs) };
   };
