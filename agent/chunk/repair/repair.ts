@@ -179,7 +179,7 @@ export const repair = (parts: RepairParts): Repair => {
           continue;
         }
         const ids = queue.due(repairBatchMax);
-        // Reads repair chunks too, and can empty the queue.
+        // A read can also repair a chunk, and so empty the queue.
         if (queue.counts.missing + queue.counts.damaged === 0) stuckSinceMs = undefined;
         if (ids.length === 0) return;
         const outcomes = await mend(ids, signal);
