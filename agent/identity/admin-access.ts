@@ -4,6 +4,7 @@
  */
 import { ShoalError } from '../../proto/error.ts';
 import { newHexId } from '../../proto/ids.ts';
+import { adminProjectId } from '../../proto/rest/identity/staff-roles.ts';
 import { builtInId, defaultDomainId as domainId } from './built-in.ts';
 import type { IdentityContext } from './context.ts';
 import { type Directory, everywhere } from './directory.ts';
@@ -55,7 +56,9 @@ export const openAdminAccess = ({
   directory,
   passwords,
   lockout,
-}: Pick<IdentityContext, 'runtime' | 'directory' | 'passwords' | 'lockout'>): AdminAccess => {
+  deletedProjects,
+}: Pick<IdentityContext, 'runtime' | 'directory' | 'passwords' | 'lockout'> &
+  Partial<Pick<IdentityContext, 'deletedProjects'>>): AdminAccess => {
   const { domains, projects, users, roles, rules, grants, applications } = directory;
 
   /** Applies `repair` to the record with the id or name of `fresh`, after creating it if there is none. */
@@ -95,6 +98,8 @@ export const openAdminAccess = ({
       const newRole = { ...fresh(), description: null };
       const newProject = {
         ...fresh(),
+        // Its resources, the staff roles and `limitAdmin` go by its id. A renamed project keeps that.
+        id: (await projects.get(domainId, adminProjectId)) ? newHexId() : adminProjectId,
         description: '',
         enabled: true,
         domainId,
@@ -119,6 +124,7 @@ export const openAdminAccess = ({
         );
       const role = await restore('role', roles, everywhere, newRole, (row) => row);
       const project = await restore('project', projects, domainId, newProject, enable);
+      deletedProjects?.announce(project.id);
       const user = await restore('user', users, domainId, newUser, withPassword);
       const actor = { kind: 'user', id: user.id } as const;
       for (const target of [

@@ -24,6 +24,7 @@ for (const [damage, line, body] of [
     });
     await host.identity.adminAccess.resetPassword('secret');
     const { projectId } = await host.identity.issueAdminToken();
+    t.is(projectId, builtInId('project admin'));
     for (const scope of [
       { project: { id: projectId } },
       { domain: { id: 'default' } },
@@ -32,6 +33,23 @@ for (const [damage, line, body] of [
       t.deepEqual(sorted(await (await as('admin', scope)).get('projects')), ['admin', 'ann-project']);
     await admin.refused('GET users', /^401/);
   });
+
+test('a reset tells the hosts that a deleted project admin is back', async (t) => {
+  const { admin, host } = await openCalls(t);
+  await admin(`DELETE ${adminProject}`);
+  const heard = [];
+  host.identity.deletedProjects.onAnnounced((one) => heard.push(one));
+  await host.identity.adminAccess.resetPassword('secret');
+  t.deepEqual(heard, [builtInId('project admin')]);
+});
+
+test('a reset leaves a renamed project admin alone, and makes another', async (t) => {
+  const { admin, host, as } = await openCalls(t);
+  await admin(`PATCH ${adminProject}`, { project: { name: 'first' } });
+  await host.identity.adminAccess.resetPassword('secret');
+  const again = await as('admin', { system: { all: true } });
+  t.deepEqual(sorted(await again.get('projects')), ['admin', 'ann-project', 'first']);
+});
 
 for (const [what, path, expected] of [
   ['restores what a deleted role admin implied', '', ['admin', 'manager', 'member', 'reader']],
