@@ -70,6 +70,8 @@ const headersOf = async (
         Object.entries(headers).filter(([name]) => !ownersHeader.test(name.replaceAll('_', '-'))),
       );
 
+const versioningHeader = /^x-(versions-enabled|(remove-)?(versions|history)-location)$/;
+
 /** A bucket policy can deny the settings that S3 has too. It allows none: that would open all the others. */
 const authorizeChange = async (
   context: Context,
@@ -79,7 +81,7 @@ const authorizeChange = async (
   await authorize(context, 'writeContainer', path, caller);
   const actions = [
     ...(headersSet(headers, 'read') || headersSet(headers, 'write') ? ['s3:PutBucketAcl'] : []),
-    ...(headers['x-versions-enabled'] === undefined ? [] : ['s3:PutBucketVersioning']),
+    ...(Object.keys(headers).some((name) => versioningHeader.test(name)) ? ['s3:PutBucketVersioning'] : []),
   ];
   if (actions.length === 0) return;
   const row = await context.containers.find(path.project, path.container);

@@ -43,8 +43,11 @@ for (const [method, headers, action, done] of [
   ['POST', { 'x-container-read': '.r:*' }, 's3:PutBucketAcl', 204],
   ['PUT', { 'x-container-write': 'p2:*' }, 's3:PutBucketAcl', 202],
   ['POST', { 'x-versions-enabled': 'true' }, 's3:PutBucketVersioning', 204],
+  ['POST', { 'x-versions-location': 'old' }, 's3:PutBucketVersioning', 204],
+  ['PUT', { 'x-history-location': 'old' }, 's3:PutBucketVersioning', 202],
+  ['POST', { 'x-remove-history-location': 'x' }, 's3:PutBucketVersioning', 204],
 ] as const)
-  test(`a denial of ${action} holds for ${method} of a container`, async (t) => {
+  test(`a denial of ${action} holds for ${method} of a container with ${JSON.stringify(headers)}`, async (t) => {
     const { status, policy } = await open(t);
     await policy('Deny', action);
     t.is(await status(method, '', headers), 403);
