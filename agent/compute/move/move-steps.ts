@@ -19,6 +19,7 @@ import type { MachineParts, Machines } from '../machine/machines.ts';
 import { disksOf, pluggedDisksOf } from '../record/disks.ts';
 import { arrived, handOver, inPhase, isLeaving } from '../record/move-transitions.ts';
 import { failTask } from '../record/outcomes.ts';
+import { withoutDevices } from '../record/passed-devices.ts';
 import type { Server } from '../record/server.ts';
 import type { Departures, SourceCalls } from './departures.ts';
 import type { MoveStep } from './move-plan.ts';
@@ -139,7 +140,8 @@ export const openMoveSteps = (parts: MoveParts, machines: Machines, self: string
     );
     if (local.length > 0 && server.move?.source !== self && server.move?.outcome !== 'reverted') {
       await hypervisor.destroy(server.id);
-      await machines.define(server, signal);
+      // Its devices come when it arrives: those of its old flavor may not be here.
+      await machines.define({ ...server, flavor: withoutDevices(server.flavor) }, signal);
       for (const { id } of local)
         await hypervisor.writeDiskFile(server.id, id, await source.diskFile(server, id, signal));
     }

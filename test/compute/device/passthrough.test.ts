@@ -101,6 +101,49 @@ test('a resize on one host claims enough devices for either flavor', async (t) =
   await untilFree(a, 1);
 });
 
+test('a server with local disks is resized away from its device, to a host that has none', async (t) => {
+  const { cloud, a, api, admin, offer } = await setUp(t);
+  await offer(a, second);
+  await admin.ok('POST', '/flavors/g1/os-extra_specs', { extra_specs: { 'shoal:root_disk': 'local' } });
+  await admin.ok('DELETE', '/flavors/g2/os-extra_specs/pci_passthrough:alias');
+  cloud.skipTime(30_000);
+  const { id } = await boot(api, cloud, { flavorRef: 'g1' });
+  await admin.ok('POST', `/servers/${id}/action`, { resize: { flavorRef: 'g2' } });
+  t.not(hostOf(await untilStatus(api, id, 'VERIFY_RESIZE', 'admin')), 'a');
+});
+
+test('a server with local disks gets the device of the host that it migrates to', async (t) => {
+  const { cloud, a, b, api, admin, offer, held } = await setUp(t);
+  await offer(a, second);
+  await admin.ok('POST', '/flavors/g1/os-extra_specs', { extra_specs: { 'shoal:root_disk': 'local' } });
+  cloud.skipTime(30_000);
+  const { id } = await boot(api, cloud, { flavorRef: 'g1' });
+  await offer(b, first);
+  await admin.ok('POST', `/servers/${id}/action`, { migrate: null });
+  await untilStatus(api, id, 'VERIFY_RESIZE');
+  t.deepEqual(held(b, id), first);
+});
+
+test('on one host, servers are resized away from a device that they have never had', async (t) => {
+  const cloud = await startCloud(t);
+  const host = await cloud.addHost('a');
+  const admin = clientOf(host, 93, 'admin:p1');
+  const servers = [await boot(host, cloud), await boot(host, cloud)];
+  for (const { id } of servers) {
+    // As a resize by 0.10.0 leaves it.
+    await cloud.records.servers.change('p1', id, (server) => ({
+      ...server,
+      flavor: { ...server.flavor, id: 'g1', extraSpecs: { 'pci_passthrough:alias': 'gpu:1' } },
+    }));
+    await admin.ok('POST', `/servers/${id}/action`, { 'os-stop': null });
+    await untilStatus(host, id, 'SHUTOFF');
+  }
+  for (const { id } of servers) {
+    await admin.ok('POST', `/servers/${id}/action`, { resize: { flavorRef: '42' } });
+    t.is((await untilStatus(host, id, 'VERIFY_RESIZE')).flavor.id, '42');
+  }
+});
+
 test('a failover waits for a host with a free device', async (t) => {
   const { cloud, a, b, id, offer, held } = await setUp(t);
   t.true(a.compute.findings().some(({ code }) => code === 'FAILOVER_NO_ROOM'));
