@@ -106,7 +106,7 @@ const whyNotEmpty = async (operator: Operator, host: string): Promise<string | u
     throw new ShoalError(
       'CONFLICT',
       `${host} is in maintenance, but not safe to reboot. These servers cannot move:${reasonLines(blocked)}\n` +
-        `Stop or migrate them and repeat the command, or run "shoal host maintain ${host} --end"`,
+        `Remove the cause, or stop or migrate them. Then repeat the command, or run "shoal host maintain ${host} --end"`,
     );
   say(`No server runs on ${host}. It is safe to reboot.`);
   return undefined;

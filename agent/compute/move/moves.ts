@@ -5,6 +5,7 @@ import { drawUuid } from '../../base/uuid.ts';
 import type { Formats } from '../../membership/formats.ts';
 import type { HostCalls } from '../calls/host-calls.ts';
 import { roomAfterMove } from '../capacity/server-room.ts';
+import type { Maintenance } from '../place/maintenance.ts';
 import { replicatedDisks, withoutMode } from '../record/action-transitions.ts';
 import { disksOf, hasLocalDisks, needsLease } from '../record/disks.ts';
 import type { History } from '../record/history.ts';
@@ -60,6 +61,7 @@ interface MovesParts extends TargetParts, RecordParts {
   readonly hosts: Pick<HostCalls, 'poke' | 'claim'>;
   readonly formats: Pick<Formats, 'require'>;
   readonly source: SourceCalls;
+  readonly maintenance: Pick<Maintenance, 'refresh'>;
   readonly history: Pick<History, 'add'>;
 }
 
@@ -165,10 +167,15 @@ export const openMoves = (parts: MovesParts): Moves => {
       if (seen.move) await migrations.end(seen.move, 'confirmed');
     },
     async revert(seen, asker) {
+      const refusal = (state: string): ShoalError =>
+        new ShoalError('CONFLICT', `Cannot revert instance ${seen.id}: its previous host is ${state}`);
+      const maintained = (await parts.maintenance.refresh())?.hostId;
       const after = await change(seen, submissionOf('revertResize', asker), (server) => {
-        if (server.move && members.isReachable(server.move.source as HostId))
-          return beginRevert(server, server.move);
-        throw new ShoalError('CONFLICT', `Cannot revert instance ${seen.id}: its previous host is down`);
+        const { move, host } = server;
+        if (!move || !members.isReachable(move.source as HostId)) throw refusal('down');
+        // Its operator may have been told that it is safe to reboot.
+        if (move.source === maintained && move.source !== host) throw refusal('in maintenance');
+        return beginRevert(server, move);
       });
       pokeBoth(parts, after);
     },

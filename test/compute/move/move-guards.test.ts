@@ -12,7 +12,9 @@ useVirtualTime(test);
 
 test('a request is refused if the server has moved, its old host is down, or there is nothing to do', (t) => {
   const ask = async (call, fields) =>
-    openMoves({ ...(await openParts(running(fields))), source: {} })[call](running());
+    openMoves({ ...(await openParts(running(fields))), source: {}, maintenance: { refresh() {} } })[call](
+      running(),
+    );
   const resized = { vmState: 'resized', move: aMove('cold', 'verifying', { source: 'gone' }) };
   return each(t, ask, [
     ['revert', resized, /^CONFLICT: .*previous host is down/],
@@ -20,6 +22,24 @@ test('a request is refused if the server has moved, its old host is down, or the
     ['revert', { ...resized, reservedEpoch: 2 }, /meanwhile/],
     ['convert', { vmState: 'stopped' }, 'CONFLICT: Instance S has no local disks'],
   ]);
+});
+
+test('a revert brings no server to a host in maintenance, but may leave one there', async (t) => {
+  const revert = async (source, hostId) => {
+    const server = running({ vmState: 'resized', move: aMove('cold', 'verifying', { source }) });
+    const maintenance = { refresh: async () => ({ hostId }) };
+    await openMoves({
+      ...(await openParts(server)),
+      source: {},
+      hosts: { poke() {} },
+      history: { add() {} },
+      maintenance,
+    }).revert(server);
+  };
+  const { host } = running();
+  await t.throwsAsync(revert('c', 'c'), { code: 'CONFLICT', message: /previous host is in maintenance/ });
+  await t.notThrowsAsync(revert('c', host));
+  await t.notThrowsAsync(revert(host, host));
 });
 
 test('a failover ends the migration that it interrupts, and logs a lack of room once', async (t) => {
