@@ -3,7 +3,13 @@ import { Attempt } from '../../agent/table/transaction/attempt.ts';
 import { Cells } from '../../agent/table/transaction/cells.ts';
 import { shardOf } from '../../agent/table/transaction/keys.ts';
 import { openTransactions } from '../../agent/table/transaction/open-store.ts';
-import { addUsage, payerOf, removePayer, setPayer } from '../../agent/table/transaction/usage.ts';
+import {
+  addUsage,
+  payerOf,
+  quotaUsageOf,
+  removePayer,
+  setPayer,
+} from '../../agent/table/transaction/usage.ts';
 import { fakeRuntime } from '../fake/http.ts';
 import { steadyClock, useVirtualTime } from '../fake/steady-time.ts';
 import { fakeTables } from '../fake/tables.ts';
@@ -97,6 +103,15 @@ test('work runs again after a conflict, unless its error is transient or repeats
     await t.throwsAsync(store.transact('own', work), { code });
     t.is(runs, expected);
   }
+});
+
+test('the use of a shared quota is that of all who share it', async (t) => {
+  const tx = open().begin();
+  setPayer(tx, 'fork', 'original');
+  setPayer(tx, 'drill', null);
+  const projects = ['original', 'fork', 'drill'];
+  for (const project of projects) await addUsage(tx, project, 'cores', 2);
+  t.deepEqual(await Promise.all(projects.map((project) => quotaUsageOf(tx, project, 'cores'))), [4, 4, 2]);
 });
 
 test('usage counts for the payer too, who stays until nothing is used', async (t) => {

@@ -64,10 +64,11 @@ const scopeOf = async (context: Context, request: Call): Promise<Scope> => {
 
 const usageIn = async (context: Context, { projectId, userId }: Scope): Promise<Usage> => {
   const isOwn = (item: { readonly userId: string }): boolean => item.userId === (userId ?? item.userId);
+  const payerId = (await context.payers.payerOf(projectId)) ?? projectId;
   const [servers, groups, keyPairs] = await Promise.all([
     context.payers
-      .sharersOf(projectId)
-      .then((ids) => Promise.all([projectId, ...ids].map((id) => context.servers.listProject(id)))),
+      .sharersOf(payerId)
+      .then((ids) => Promise.all([payerId, ...ids].map((id) => context.servers.listProject(id)))),
     context.groups.list(projectId),
     userId ? context.keyPairs.list(userId) : [],
   ]);

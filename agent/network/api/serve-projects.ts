@@ -1,7 +1,7 @@
 /** The calls whose path names a project: quotas and the auto-allocated topology. */
 import { Quota } from '../../../proto/rest/network/bodies.ts';
 import { networkRoutes as routes } from '../../../proto/rest/network.ts';
-import { usageOf } from '../../table/transaction/usage.ts';
+import { quotaUsageOf } from '../../table/transaction/usage.ts';
 import { forbidden } from '../errors.ts';
 import { owns } from '../model/access.ts';
 import { defaultLimits, limitsOf, listQuotas, resetLimits, updateQuota } from '../model/quotas.ts';
@@ -38,7 +38,7 @@ export const serveProjects = (serve: Serve): void => {
       const reader = store.reader();
       const details = Object.entries(await limitsOf(reader, id)).map(async ([kind, limit]) => [
         kind,
-        { limit, used: await usageOf(reader, id, kind), reserved: 0 },
+        { limit, used: await quotaUsageOf(reader, id, kind), reserved: 0 },
       ]);
       return { body: { quota: Object.fromEntries(await Promise.all(details)) } };
     });

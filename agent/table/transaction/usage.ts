@@ -17,6 +17,13 @@ export const payerOf = async (
 ): Promise<string | null | undefined> =>
   (await reader.get<{ payerId: string | null }>(payerKey(projectId)))?.payerId;
 
+/** What counts against the project's quota, with the usage of all that share it. */
+export const quotaUsageOf = async (
+  reader: Reader<'usage'>,
+  projectId: string,
+  kind: string,
+): Promise<number> => usageOf(reader, (await payerOf(reader, projectId)) ?? projectId, kind);
+
 /** The project must own nothing yet. */
 export const setPayer = (tx: Transaction<'usage'>, projectId: string, payerId: string | null): void =>
   tx.set(payerKey(projectId), { payerId });

@@ -1,7 +1,7 @@
 /** Quotas and limits. */
 import { volumeRoutes as routes } from '../../../proto/rest/volume.ts';
 import type { Reader, Transaction } from '../../table/transaction/port.ts';
-import { usageOf } from '../../table/transaction/usage.ts';
+import { quotaUsageOf, usageOf } from '../../table/transaction/usage.ts';
 import { invalidInput, notFound } from '../errors.ts';
 import { builtInLimits, limitsOf, perTypeResources, resetLimits, setLimits } from '../model/quotas.ts';
 import type { Caller } from '../port.ts';
@@ -78,7 +78,7 @@ export const serveQuotas = (serve: Serve): void => {
     const limits = await limitsOf(reader, projectId);
     const pairs = absoluteLimits.map(async ([counter, limitName, usageName]) => [
       [limitName, limits[counter]],
-      [usageName, await usageOf(reader, projectId, counter)],
+      [usageName, await quotaUsageOf(reader, projectId, counter)],
     ]);
     return {
       body: { limits: { rate: [], absolute: Object.fromEntries((await Promise.all(pairs)).flat()) } },
@@ -88,7 +88,7 @@ export const serveQuotas = (serve: Serve): void => {
   serve(routes.showQuotas, async (call) => {
     const [projectId, withUsage] = [projectInPath(call), flagOf(call.query.get('usage'))];
     const quotas = await quotaView(call.reader, projectId, call.caller, async (limit, counter) =>
-      withUsage ? { limit, in_use: await usageOf(call.reader, projectId, counter), reserved: 0 } : limit,
+      withUsage ? { limit, in_use: await quotaUsageOf(call.reader, projectId, counter), reserved: 0 } : limit,
     );
     return { body: { quota_set: { id: projectId, ...quotas } } };
   });

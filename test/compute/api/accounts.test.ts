@@ -187,6 +187,14 @@ test("server groups are their project's, oldest first, with one policy and its r
   t.deepEqual(await addedIn(71, server), { server_groups: [] });
 });
 
+test('a project that shares a quota shows the use of all that share it', async (t) => {
+  const { host, user, store } = await withStoredServers(t);
+  await host.compute.projectResources.shareQuota('p2', 'p1');
+  for (const projectId of ['p1', 'p2', 'p3']) await store({ projectId, host: null });
+  for (const [projectId, count] of Object.entries({ p1: 2, p2: 2, p3: 1 }))
+    t.is((await user(93, projectId).call('GET', '/limits')).body.limits.absolute.totalInstancesUsed, count);
+});
+
 test("the purge of a project removes all that it has in Compute, and nothing of another's", async (t) => {
   const { host, admin, user, store } = await withStoredServers(t);
   const { kinds, shareQuota, owners } = host.compute.projectResources;
