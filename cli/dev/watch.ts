@@ -19,7 +19,20 @@ const silentMs = 10_000;
 const ignoredFindings =
   /^(FAILOVER_NO_ROOM$|GUESTS_WAIT_|DELETION_HELD$|RESTORE_|BACKUP_|STANDBY_|HAND_OVER|SITE_)/;
 /** Only an admin or an outside server can end these, which takes a cluster that is up. */
-const outsideFindings = ['LEAVER_KNOWS_KEY', 'LOGIN_SOURCE_DOWN', 'JOURNAL_UNSENT', 'ALERTS_UNDELIVERED'];
+const outsideFindings = [
+  'LEAVER_KNOWS_KEY',
+  'LOGIN_SOURCE_DOWN',
+  'JOURNAL_UNSENT',
+  'ALERTS_UNDELIVERED',
+  'DEVICE_UNUSABLE',
+  'PROJECT_LEFTOVERS',
+  'HOST_IN_MAINTENANCE',
+  'SERVER_CANNOT_MOVE',
+  'LAYOUT_PAUSED',
+  'HOST_OVERCOMMITTED',
+  'CPU_MODEL_UNAVAILABLE',
+  'ADDRESS_CLASH',
+];
 
 export const holdsUpStart = (code: string): boolean =>
   !ignoredFindings.test(code) && !outsideFindings.includes(code);

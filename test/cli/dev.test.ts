@@ -17,7 +17,8 @@ const bin = fileURLToPath(new URL('../../cli/bin.js', import.meta.url));
 test('dev up waits for its hosts and their data, and for no outside server or leaver', (t) => {
   const own = ['HOST_DEAD', 'REBALANCING'];
   const outside = ['LEAVER_KNOWS_KEY', 'LOGIN_SOURCE_DOWN', 'JOURNAL_UNSENT', 'ALERTS_UNDELIVERED'];
-  t.deepEqual([...own, ...outside].filter(holdsUpStart), own);
+  const forAdmins = ['DEVICE_UNUSABLE', 'PROJECT_LEFTOVERS', 'HOST_IN_MAINTENANCE', 'LAYOUT_PAUSED'];
+  t.deepEqual([...own, ...outside, ...forAdmins].filter(holdsUpStart), own);
 });
 
 test('dev up: a place where an agent of another cluster serves is refused, and no host is started or added', async (t) => {
