@@ -3,7 +3,7 @@
  * an older release has no checksum. With a wrong key, a host would store data that no other can read.
  *
  * Hosts compare the id of the first data key, which no rotation changes. One that is outvoted does not run, also
- * after one of those voters has failed.
+ * after one of those voters has failed. Nor does one that stands alone with a key that has changed.
  */
 import { Type } from 'typebox';
 import { ShoalError } from '../../proto/error.ts';
@@ -11,6 +11,7 @@ import { type CheckResult, hostFinding } from '../../proto/finding.ts';
 import type { HostId } from '../../proto/ids.ts';
 import type { ClusterFacts } from '../../proto/message/peer.ts';
 import { secondMs } from '../../proto/units.ts';
+import { decodeCheckedJson, encodeCheckedJson } from '../base/checked-json.ts';
 import type { Files } from '../base/files.ts';
 import { nameList } from '../cluster/wording.ts';
 import { checker } from '../peer/check.ts';
@@ -36,7 +37,7 @@ export interface KeyCheckParts {
 }
 
 export interface KeyCheck {
-  /** Throws DAMAGED if no host that answers has this host's key, and two or more share another, or once did. */
+  /** Throws DAMAGED if no host that answers has this host's key, and it has changed, or two or more share another, or once did. */
   check(signal: AbortSignal): Promise<void>;
   /** `mustStop` is called if `check` would throw later. */
   start(mustStop: () => void): void;
@@ -47,6 +48,7 @@ export interface KeyCheck {
 export const openKeyCheck = (parts: KeyCheckParts, directory: string): KeyCheck => {
   const { runtime, rpc, files } = parts;
   const verdict = `${directory}/key-outvoted`;
+  const confirmation = `${directory}/key-confirmed`;
   const refuse = (why: string): never => {
     throw new ShoalError('DAMAGED', `Cannot use ${directory}/cluster.json: ${why}`);
   };
@@ -54,6 +56,20 @@ export const openKeyCheck = (parts: KeyCheckParts, directory: string): KeyCheck 
   let differing: readonly HostId[] = [];
   let comparing: Reconciler | undefined;
   rpc.handle(method, () => own);
+
+  /** Too few hosts may be up for a vote, so this one keeps the id that another last shared. */
+  const checkUnchanged = async (isShared: boolean): Promise<void> => {
+    const confirmed = await files
+      .read(confirmation)
+      .then((bytes) => bytes && decodeCheckedJson(bytes))
+      .catch(() => undefined);
+    if (confirmed === own) return;
+    if (isShared) await files.write(confirmation, encodeCheckedJson(own)).catch(() => {});
+    else if (confirmed)
+      refuse(
+        `its key has changed. Copy it from another host, or delete ${confirmation} if this key is right`,
+      );
+  };
 
   const check = async (signal: AbortSignal): Promise<void> => {
     const ask = (host: HostId): Promise<{ readonly host: HostId; readonly id: string }[]> =>
@@ -69,6 +85,7 @@ export const openKeyCheck = (parts: KeyCheckParts, directory: string): KeyCheck 
       await files.write(verdict, own).catch(() => {});
       refuse(`its key is not that of ${nameList(differing.map(parts.nameOf))}. Copy it from another host`);
     }
+    await checkUnchanged(isShared);
     const outvoted = await files.read(verdict).catch(() => undefined);
     if (!outvoted) return;
     if (!isShared && Buffer.from(outvoted).toString() === own)

@@ -128,6 +128,25 @@ test('key check: a host that was outvoted stays refused when a voter fails, unti
   t.is(disk.size, 0);
 });
 
+test('key check: a host whose key has changed needs another that has the new one', async (t) => {
+  const disk = new Map();
+  const start = (byte, other) => {
+    const town = openTown();
+    if (other) openKeys(town, 'b', { secret: secretOf(other) });
+    return openKeys(town, 'a', { secret: secretOf(byte) }, disk).check(signal);
+  };
+  await start(1, 1);
+  for (const other of [1, undefined])
+    await t.throwsAsync(start(2, other), { code: 'DAMAGED', message: /its key has changed/ });
+  for (const other of [2, undefined]) await start(1, other);
+  for (const other of [2, undefined]) await start(2, other);
+  // A damaged note keeps no host from starting.
+  const note = Buffer.from(disk.get('/data/key-confirmed'));
+  note[10] ^= 1;
+  disk.set('/data/key-confirmed', note);
+  await t.notThrowsAsync(start(2));
+});
+
 test('key check: a host whose key two others do not share is refused, and they go on', async (t) => {
   const town = openTown();
   const [a, b] = ['a', 'b', 'c'].map((host, at) => openKeys(town, host, { secret: secretOf(at ? 1 : 2) }));
