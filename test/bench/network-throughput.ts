@@ -62,10 +62,14 @@ const openPath = async (cleanUp, addGuest) => {
   const [client, server] = await Promise.all(hosts.map((host, at) => addGuest(cleanUp, host, sides[at])));
   const listener = hosts[1].start(...inside(server, ['iperf3', '--server', '--forceflush']));
   await once(listener.stdout, 'data');
+  // WireGuard repeats a failed handshake after 5 s, and a guest's ARP gives up after 3.
+  await run(inside(client, ['sh', '-c', 'for _ in $(seq 20); do ping -c1 -W1 10.0.0.12 && exit; done']));
   const amount = ['--bytes', sized('256M', '8M')];
   return async () => {
     const report = await run(inside(client, ['iperf3', '--json', '--client', '10.0.0.12', ...amount]));
-    return JSON.parse(report).end.sum_received.bits_per_second;
+    const { error, end } = JSON.parse(report);
+    if (error) throw new Error(`iperf3 failed: ${error}`);
+    return end.sum_received.bits_per_second;
   };
 };
 
