@@ -37,7 +37,7 @@ export interface KeyCheckParts {
 }
 
 export interface KeyCheck {
-  /** Throws DAMAGED if no host that answers has this host's key, and it has changed, or two or more share another, or once did. */
+  /** Throws DAMAGED if this host's key has changed or has been outvoted, unless a host that answers has the same key. */
   check(signal: AbortSignal): Promise<void>;
   /** `mustStop` is called if `check` would throw later. */
   start(mustStop: () => void): void;

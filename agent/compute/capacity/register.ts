@@ -23,7 +23,7 @@ export const register = async (
 ): Promise<void> => {
   const claim = { serverId: id, projectId, ...room, atMs: parts.runtime.clock.wallMs() };
   const capacity = parts.capacity(room.driver);
-  // A server that is here claims even a device that the host lacks, or it could not be resized to do without.
+  // A resize on one host needs a claim on the old flavor's devices, so grant it even if the host lacks them.
   const held = host === parts.members.self ? parts.claims.get(id) : undefined;
   const unclaimed = held ? subtractDevices(deviceNamesOf(flavor), held.devices) : [];
   const devices = unclaimed.length > 0 && unclaimed.concat(parts.claims.total(room.driver).devices ?? []);
