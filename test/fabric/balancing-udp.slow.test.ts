@@ -22,8 +22,13 @@ const gets = (box, balancer, names) =>
     `flows go to ${names}`,
     async () => `${(await flows(box, balancer, names.length, 1)).sort()}` === `${names}`,
   );
-const udp = (subnet, members, fields = {}) =>
-  world.lab.balancer(subnet, members, { protocol: 'UDP', ...fields });
+/** Waits for every copy. A flow that began at the answering host's would be balanced again at its own host's. */
+const udp = async (subnet, members, fields = {}) => {
+  const balancer = await world.lab.balancer(subnet, members, { protocol: 'UDP', ...fields });
+  for (const { fabric } of world.lab.hosts)
+    await soon('the host runs its copy', () => fabric.balancerStatistics(balancer.id));
+  return balancer;
+};
 
 test('flows spread by weight over IPv4 and IPv6, also from a member and from outside, and are counted', async (t) => {
   const lab = await openBalancerLab(2, { providers: { public: 'outside' } });

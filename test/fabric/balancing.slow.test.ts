@@ -211,6 +211,7 @@ test('a client and a member that migrate are served on their new host', async (t
   const [a, b] = guests;
   const moving = await lab.guest('moving', lab.hosts[2], [subnet, subnet6]);
   const one = await lab.balancer(subnet, [moving.member()]);
+  await soon("the client's host runs its copy", () => a.host.fabric.balancerStatistics(one.id));
   await spreads(a, one.at, ['moving']);
   const held = hold(a, `TCP:${one.at}`);
   await held.next();
