@@ -31,10 +31,11 @@ const portModel = () => {
 };
 
 /** No server runs twice, or resumes from older memory than it last ran with. A lying host may spoil its own guest's. */
-const memoryChecker = (world: World, runningOn, isHonest) => {
+const memoryChecker = (world: World, runningOn) => {
   const latest = new Map();
   const boots = new Map();
-  let stamp = 0;
+  const states = new Set();
+  const isSpoiled = (memory) => !states.has(memory) && world.faults.has('false content');
   const check = () => {
     for (const id of serverIds) {
       const [first, second] = runningOn(id);
@@ -42,9 +43,11 @@ const memoryChecker = (world: World, runningOn, isHonest) => {
       const guest = first?.guests.get(id);
       if (!guest) continue;
       if (guest.memory.startsWith('epoch')) boots.set(id, (boots.get(id) ?? 0) + 1);
-      else if (guest.memory !== latest.get(id) && isHonest())
+      else if (guest.memory !== latest.get(id) && !isSpoiled(guest.memory))
         world.fail(new Error(`${id} resumed from outdated memory on ${first.id}`));
-      guest.memory = `state ${stamp++}`;
+      // Twice, so that no lie turns one state into another.
+      guest.memory = `state ${states.size} ${states.size}`;
+      states.add(guest.memory);
       latest.set(id, guest.memory);
     }
   };
@@ -91,7 +94,7 @@ export const buildCloud = async (world: World, plantBug) => {
   const ports = portModel();
   const runningOn = (id) =>
     [...machines.values()].filter(({ guests, nowMs }) => powerOn(guests, id, nowMs()) === 'running');
-  const { check, boots } = memoryChecker(world, runningOn, () => cluster.isHonest());
+  const { check, boots } = memoryChecker(world, runningOn);
 
   const cluster = buildCluster(world, ids, {
     ...soundParts,
