@@ -120,21 +120,34 @@ export const openFollower = (
   });
 
   const snatAction = (id: string): string => `update this host's address on external network ${id}`;
+  /** External networks on which the records may differ from the state. A call that failed may have had its effect. */
+  const unsettled = new Set<string>();
   /** Takes or gives back this host's address on an external network. */
   const settleSnatPort = coalesce(async (networkId: string) => {
     const before = state.snatPorts[networkId];
+    unsettled.add(networkId);
     if (externalNetworks().has(networkId))
       state.snatPorts[networkId] = await source.ensureSnatPort(networkId, self, before?.id);
     else {
       await source.releaseSnatPort(networkId, self);
       delete state.snatPorts[networkId];
     }
+    unsettled.delete(networkId);
     if (!isDeepStrictEqual(state.snatPorts[networkId], before)) updated();
   });
   const settleSnatPorts = (ids: Iterable<string>): Promise<unknown> =>
     Promise.all(
       [...new Set(ids)].map((id) => noting(snatAction(id), settleSnatPort(id), 'HOST_ADDRESS_PENDING')),
     );
+
+  let hasRecalled = false;
+  /** An earlier agent may have taken addresses, and ended before it had saved its state. */
+  const recall = async (): Promise<void> => {
+    const { snatNetworkIds, sourceSubnetIds } = await source.heldBy(self);
+    for (const id of snatNetworkIds) if (!state.snatPorts[id]) unsettled.add(id);
+    state.sourceSubnetIds = [...new Set([...state.sourceSubnetIds, ...sourceSubnetIds])];
+    hasRecalled = true;
+  };
 
   /** A load balancer that started without its source ports would take its members for dead. */
   const readWhole = async (networkId: string, known: Topology['networks']): Promise<Topology> => {
@@ -207,11 +220,12 @@ export const openFollower = (
       isAllDue = false;
       await Promise.all([readDuties(), networkIds().size > 0 && readHosts()]);
       await mapLimit(due, parallelReads, (id) => noting(readAction(id), reread(id)));
+      if (!hasRecalled) await noting("read this host's addresses", recall());
       await releaseSourcePorts();
       const wanted = externalNetworks();
       await settleSnatPorts([
         ...wanted.symmetricDifference(new Set(Object.keys(state.snatPorts))),
-        ...wanted.values().filter((id) => problems.has(snatAction(id))),
+        ...unsettled,
       ]);
       // Everything that still matters was just tried again.
       for (const [action, problem] of earlier) if (problems.get(action) === problem) problems.delete(action);

@@ -3,6 +3,8 @@ import test from 'ava';
 import { reportKey } from '../../agent/balancer/collections.ts';
 import { openBalancers } from '../../agent/balancer/open-balancers.ts';
 import { placements, setPlacement } from '../../agent/balancer/placement.ts';
+import { openFollower } from '../../agent/fabric/follower.ts';
+import { emptyState } from '../../agent/fabric/state.ts';
 import { fixedFormats } from '../../agent/membership/formats.ts';
 import { hostId } from '../membership/fake-network.ts';
 import { absent, idsOf, provider } from '../network/requests.ts';
@@ -248,4 +250,13 @@ test('a loop is followed along the longest route, and only for its own protocol'
       JSON.stringify(fields),
     );
   }
+});
+
+test('a host gives back a source port that its state lacks', async (t) => {
+  const { balancer, network, topology } = await start(t);
+  await balancer();
+  for (const host of [a, b]) await topology.ensureSourcePort(network.subnet.id, host);
+  await openFollower({ source: topology, state: emptyState(), updated() {} }, a).refreshDue();
+  t.deepEqual((await topology.heldBy(a)).sourceSubnetIds, []);
+  t.deepEqual((await topology.heldBy(b)).sourceSubnetIds, [network.subnet.id]);
 });

@@ -3,6 +3,8 @@ import { networksPerTurn, openFollower } from '../../agent/fabric/follower.ts';
 import { portsTopic } from '../../agent/fabric/spec/topology.ts';
 import { emptyState } from '../../agent/fabric/state.ts';
 
+const heldBy = async () => ({ snatNetworkIds: [], sourceSubnetIds: [] });
+
 test('follower: networks are read in turn, failed ones each time, and only a change asks for a new plan', async (t) => {
   const ids = Array.from({ length: 3 * networksPerTurn }, (_, at) => `n${at}`);
   const plugs = Object.fromEntries(ids.map((id) => [id, { id, networkId: id }]));
@@ -11,6 +13,7 @@ test('follower: networks are read in turn, failed ones each time, and only a cha
   const source = {
     hosts: async () => [{ hostId: 'self' }],
     dutiesOf: async () => [],
+    heldBy,
     async read(id) {
       reads.push(id);
       if (failing.has(id)) throw new Error('no quorum');
@@ -55,6 +58,7 @@ test('follower: a request for a source port that timed out is no problem once th
   const source = {
     hosts: async () => [{ hostId: 'self' }],
     dutiesOf: async () => [{ networkId: 'n' }],
+    heldBy,
     read: async () => ({
       networks: [{ id: 'n', subnets: [{ id: 's', ipVersion: 4 }], ports: [...ports] }],
       routers: [],
@@ -84,6 +88,7 @@ test('follower: what many hosts share is read less often, but at once when it is
   const source = {
     hosts: async () => hosts,
     dutiesOf: async () => [],
+    heldBy,
     async read(_id, _host, known) {
       reads.push(known.length > 0 ? 'inside' : 'all');
       return { networks, routers: [], rules: {}, groupAddresses: {} };
@@ -108,6 +113,7 @@ test('follower: a change of ports has a network read again, unless only a gatewa
   const source = {
     hosts: async () => [{ hostId: 'self' }],
     dutiesOf: async () => [],
+    heldBy,
     async read() {
       reads++;
       return { networks, routers: [], rules: {}, groupAddresses: {} };

@@ -102,6 +102,7 @@ export const openLab = async (hostIds, settings = {}) => {
       lab.snatPorts[hostId] ??= portOn(network, addresses, { hostId });
       return lab.snatPorts[hostId];
     },
+    heldBy: async () => ({ snatNetworkIds: [], sourceSubnetIds: [] }),
     releaseSnatPort: async (_, hostId) => void delete lab.snatPorts[hostId],
     async setPlugged({ id }, _, isPlugged) {
       const port = topology.networks.flatMap(({ ports }) => ports).find((each) => each.id === id);

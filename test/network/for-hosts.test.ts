@@ -1,5 +1,7 @@
 /** The Network service as a host's data plane uses it. */
 import test from 'ava';
+import { openFollower } from '../../agent/fabric/follower.ts';
+import { emptyState } from '../../agent/fabric/state.ts';
 import { hostId } from '../membership/fake-network.ts';
 import { until } from '../until.ts';
 import { absent, at, idsOf, provider, startRequests, withoutIds } from './requests.ts';
@@ -99,4 +101,24 @@ test('the user of a physical address is named, and reported as soon as a host ha
     [{ floating_ip_address: '192.0.2.5' }, /^409 IpAddressAlreadyAllocated .*belongs to a host/, 'admin'],
     [{ floating_ip_address: '192.0.2.4' }, /^409 .*belongs to a gateway/, 'admin'],
   ]);
+});
+
+test('a host gives back an SNAT port that its state lacks, also after calls that fail, and keeps one that it needs', async (t) => {
+  const { outside, route, lan, topology, get } = await startRequests(t);
+  const [used, unused, inside] = [await outside(), await outside('203.0.113.0/24'), await lan()];
+  await route(used, [inside.subnet]);
+  const kept = [await topology.ensureSnatPort(used.id, 'h1'), await topology.ensureSnatPort(unused.id, 'h2')];
+  await topology.ensureSnatPort(unused.id, 'h1');
+  const source = { ...topology, dutiesOf: async () => [{ networkId: inside.id }] };
+  const state = { ...emptyState(), dutyNetworkIds: [inside.id] };
+  const follower = openFollower({ source, state, updated() {} }, 'h1');
+  for (const call of ['heldBy', 'releaseSnatPort']) {
+    source[call] = () => Promise.reject(new Error('no quorum'));
+    await follower.refreshDue();
+    t.is(follower.problems().length, 1);
+    source[call] = topology[call];
+  }
+  await follower.refreshDue();
+  const left = await get('/ports?device_owner=network:floatingip_agent_gateway', 'admin');
+  t.deepEqual([idsOf(left).sort(), follower.problems()], [idsOf(kept).sort(), []]);
 });

@@ -228,6 +228,8 @@ export interface TopologySource extends BalancerSource {
   /** Finds or creates the port, bound to the host, whose address the host uses for SNAT on an external network. `knownId` spares the search. */
   ensureSnatPort(networkId: string, hostId: HostId, knownId?: string): Promise<PortSpec>;
   releaseSnatPort(networkId: string, hostId: HostId): Promise<void>;
+  /** Where the host has SNAT ports and source ports. */
+  heldBy(hostId: HostId): Promise<Record<'snatNetworkIds' | 'sourceSubnetIds', readonly string[]>>;
   /** Records whether the port is wired up. Does nothing unless the port is bound to that host. */
   setPlugged(port: PortRef, hostId: HostId, isPlugged: boolean): Promise<void>;
   /** `renew` gives the field `wireguard` from the stored one. */

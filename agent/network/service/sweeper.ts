@@ -12,7 +12,7 @@ import { type Reconciler, startReconciler } from '../../runtime/reconciler.ts';
 import { shardOf } from '../../table/transaction/keys.ts';
 import { ownShards } from '../../table/transaction/own-shards.ts';
 import { rebuildBoundIndex } from '../model/bound-ports.ts';
-import { networks, ports } from '../model/collections.ts';
+import { hostPortsOf } from '../model/host-ports.ts';
 import { listHosts, setHost } from '../model/hosts.ts';
 import { removePort } from '../resources/port-records.ts';
 import type { Store, Transaction } from '../store/port.ts';
@@ -20,11 +20,7 @@ import type { Store, Transaction } from '../store/port.ts';
 const periodMs = 60_000;
 
 const forgetHost = async (tx: Transaction, hostId: HostId): Promise<void> => {
-  for (const flag of ['external', 'restricted'])
-    for (const { id } of await networks.find(tx, 'flag', flag))
-      for (const port of await ports.find(tx, 'snatOn', id))
-        if (port.hostId === hostId) await removePort(tx, port);
-  for (const port of await ports.find(tx, 'sourceOf', hostId)) await removePort(tx, port);
+  for (const port of await hostPortsOf(tx, hostId)) await removePort(tx, port);
   setHost(tx, hostId, undefined);
 };
 

@@ -13,8 +13,9 @@ import {
   type TopologySource,
 } from '../../fabric/spec/topology.ts';
 import { floatingIps, networks, ports, routers, rules, subnetsOf } from '../model/collections.ts';
+import { hostPortsOf } from '../model/host-ports.ts';
 import { getHost, listHosts, setHost } from '../model/hosts.ts';
-import { isGatewayPort, isInterfacePort } from '../model/port-kinds.ts';
+import { isGatewayPort, isInterfacePort, isSnatPort, isSourcePort } from '../model/port-kinds.ts';
 import type { NetworkRecord, PortRecord, RouterRecord } from '../records.ts';
 import { addMissingVersions, insertSnatPort, removePort } from '../resources/port-records.ts';
 import type { Reader, Store } from '../store/port.ts';
@@ -189,6 +190,13 @@ export const openTopologySource = (
         const port = await findSnatPort(tx, networkId, hostId);
         if (port) await removePort(tx, port);
       }),
+    async heldBy(hostId) {
+      const held = await hostPortsOf(store.reader(), hostId);
+      return {
+        snatNetworkIds: held.filter(isSnatPort).map(({ networkId }) => networkId),
+        sourceSubnetIds: held.filter(isSourcePort).map(({ deviceId }) => deviceId),
+      };
+    },
     setPlugged: ({ id }, hostId, isPlugged) =>
       store.transact(id, async (tx) => {
         const port = await ports.get(tx, id);
