@@ -6,10 +6,11 @@
 import { existsSync, readFileSync, rmSync, statSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { hasCode } from '../../proto/error.ts';
-import { KiB, MiB } from '../../proto/units.ts';
+import { KiB } from '../../proto/units.ts';
 import { writeFileAtomic } from '../base/atomic-file.ts';
 import { movePath } from '../base/durable-path.ts';
 import type { Runtime } from '../runtime/ports.ts';
+import { smallStoreBytesMax } from '../store/limits.ts';
 import { dropSum, type LocalStore, openKeyValue } from '../store/lmdb-key-value.ts';
 import { shrinkStore } from '../store/shrink.ts';
 import { storeFault, sumFault } from '../store/store-fault.ts';
@@ -38,8 +39,6 @@ export const setRowsAside = async (
 
 const markOf = (rows: string): string => join(rows, 'damaged');
 
-/** Up to this size a look at all of it is a matter of a second. */
-const smallBytes = 256 * MiB;
 /** A new LMDB file has two pages. */
 const newBytesMax = 2 * 64 * KiB;
 
@@ -61,7 +60,7 @@ const checkRows = async (
     truncateSync(path);
     return undefined;
   }
-  const isDue = file.size <= smallBytes || (uncleanEnds > 0 && uncleanEnds % 2 === 0);
+  const isDue = file.size <= smallStoreBytesMax || (uncleanEnds > 0 && uncleanEnds % 2 === 0);
   if (!isDue && !existsSync(mark)) return undefined;
   let fault = await storeFault(rows);
   if (fault === sumFault && existsSync(accepted)) {

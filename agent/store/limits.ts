@@ -59,3 +59,6 @@ export const trimPauseMs = 5;
 export const snapshotCommitsMax = 4;
 /** Of a check or a trim. Each read waits for a turn of the busy event loop, and both must be faster than the uploads. */
 export const readsInFlightMax = 16;
+
+/** A start may read a store of this size whole, which takes a few seconds. */
+export const smallStoreBytesMax = 256 * MiB;

@@ -26,7 +26,14 @@ import { allocatedBytes, cannotFit, type PageCounts, silenceCommitErrors } from 
 import { groupCommit } from './group-commit.ts';
 import { appliedKey, checkKey } from './key.ts';
 import type { KeyRange, KeyValue, KeyValueReader } from './key-value.ts';
-import { deletedBytesMax, freeListLimits, fullDiskBytes, mapBytes, roomBytesMin } from './limits.ts';
+import {
+  deletedBytesMax,
+  freeListLimits,
+  fullDiskBytes,
+  mapBytes,
+  roomBytesMin,
+  smallStoreBytesMax,
+} from './limits.ts';
 import { type Difference, type HeldSnapshot, movingSnapshot } from './moving-snapshot.ts';
 import { openReadCache } from './read-cache.ts';
 import { storeFault } from './store-fault.ts';
@@ -107,7 +114,11 @@ export const openKeyValue = (options: { readonly directory: string }): LocalStor
         yield { key: key as Uint8Array, value: value as Uint8Array };
     },
   };
-  const { group: applied, sum: firstSum = sumOf(database) } = appliedIn(database);
+  const { group: applied, sum: storedSum } = appliedIn(database);
+  const isSmall = statSync(join(directory, 'data.mdb')).size <= smallStoreBytesMax;
+  /** For the next commit, if the tree has no sum. A large tree gets it from its first check. */
+  let firstSum = storedSum ?? (isSmall ? sumOf(database) : undefined);
+  let hasCommitFailed = false;
   const log = ((): WriteAheadLog => {
     try {
       // LMDB does not sync a new file before its first commit, which comes long after the log's first acknowledgement.
@@ -145,7 +156,7 @@ export const openKeyValue = (options: { readonly directory: string }): LocalStor
           for (const { key, value } of changes) {
             const old = database.getBinaryFast(key);
             const added = entrySum(key, value) - entrySum(key, old);
-            sum = (sum + added) >>> 0;
+            if (sum !== undefined) sum = (sum + added) >>> 0;
             if (checked)
               differences.push({
                 key: Buffer.from(key),
@@ -160,6 +171,7 @@ export const openKeyValue = (options: { readonly directory: string }): LocalStor
         settled = last;
         checked?.noteCommit(differences);
       } catch (thrown) {
+        hasCommitFailed = true;
         throw await commitError(directory, thrown);
       } finally {
         database.resetReadTxn();
@@ -250,11 +262,13 @@ export const openKeyValue = (options: { readonly directory: string }): LocalStor
       assert(!checked, 'one check of the store runs at a time');
       using snapshot = movingSnapshot({ database, betweenCommits: treeLock.run });
       checked = snapshot;
+      const check = (): Promise<string | undefined> =>
+        storeFault(directory, signal, snapshot, (sum) => {
+          if (!hasCommitFailed) firstSum ??= sum;
+        });
       try {
         // A commit that fails may have reached the disk all the same, and then looks like damage to one pass.
-        return (
-          (await storeFault(directory, signal, snapshot)) && (await storeFault(directory, signal, snapshot))
-        );
+        return (await check()) && (await check());
       } finally {
         checked = undefined;
       }

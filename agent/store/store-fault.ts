@@ -122,11 +122,15 @@ const checkFreePages = (pages: Pages, lists: readonly Buffer[]): void => {
   }
 };
 
-/** Undefined for a sound one. A store that is open needs a `snapshot`. The log is checked when it is opened. */
+/**
+ * Undefined for a sound one. A store that is open needs a `snapshot`. The log is checked when it is opened.
+ * If the store has no sum, `adoptSum` gets that of its newest commit, before the next one begins.
+ */
 export const storeFault = async (
   directory: string,
   signal?: AbortSignal,
   snapshot: MovingSnapshot = closedSnapshot,
+  adoptSum?: (sum: number) => void,
 ): Promise<string | undefined> => {
   await using file = await open(join(directory, 'data.mdb'));
   try {
@@ -157,7 +161,9 @@ export const storeFault = async (
     // A commit that stores a sum writes the root.
     expect(stored === undefined || pages.rootAge === 0, 'a root page is older than its commit');
     checkFreePages(pages, freeLists);
-    return stored === undefined || stored === sum ? undefined : sumFault;
+    if (stored !== undefined) return stored === sum ? undefined : sumFault;
+    await snapshot.move(async (late) => adoptSum?.(late.reduce((all, one) => (all + one.sum) >>> 0, sum)));
+    return undefined;
   } catch (thrown) {
     if (hasCode(thrown, 'DAMAGED')) return thrown.message;
     const { code = '' } = thrown as NodeJS.ErrnoException;

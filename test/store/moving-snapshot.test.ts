@@ -1,11 +1,11 @@
 /** The check of a store that is written meanwhile. */
-import { readFileSync, statSync, writeFileSync } from 'node:fs';
+import { readFileSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { logBytesMax, snapshotCommitsMax } from '../../agent/store/limits.ts';
+import { logBytesMax, smallStoreBytesMax, snapshotCommitsMax } from '../../agent/store/limits.ts';
 import { header, meta, node, pageFlags, tree } from '../../agent/store/lmdb-file.ts';
-import { openKeyValue } from '../../agent/store/lmdb-key-value.ts';
+import { dropSum, openKeyValue } from '../../agent/store/lmdb-key-value.ts';
 import { closedSnapshot } from '../../agent/store/moving-snapshot.ts';
 import { storeFault, sumFault } from '../../agent/store/store-fault.ts';
 import { tempDirectory } from '../peer/cluster.ts';
@@ -55,7 +55,7 @@ const checkWhileWritten = async (t: ExecutionContext, directory: string) => {
   };
   t.teardown(store.close);
   try {
-    return { fault: await store.findDamage(signal), commits };
+    return { fault: await store.findDamage(signal), commits, commit };
   } finally {
     handles.read = read;
   }
@@ -79,6 +79,24 @@ test.serial('a check finds a damaged value that it reaches after many commits', 
   bytes[bytes.lastIndexOf(`value ${count - 1};`)] ^= 1;
   writeFileSync(path, bytes);
   t.is((await checkWhileWritten(t, directory)).fault, sumFault);
+});
+
+/** Also expects that it is sound. */
+const hasSum = async (t: ExecutionContext, directory: string): Promise<boolean> => {
+  const offered: number[] = [];
+  t.is(await storeFault(directory, signal, closedSnapshot, (sum) => offered.push(sum)), undefined);
+  return offered.length === 0;
+};
+
+test.serial('a large store without a sum opens unread, and gets it from a check under writes', async (t) => {
+  const { directory, path } = await fill(t);
+  await dropSum(directory);
+  truncateSync(path, smallStoreBytesMax + pageBytes);
+  const { fault, commit } = await checkWhileWritten(t, directory);
+  t.is(fault, undefined);
+  t.false(await hasSum(t, directory));
+  await commit();
+  t.true(await hasSum(t, directory));
 });
 
 /** Gives the bytes of a sound store to `damage`, and expects the same fault from a check that moves after each leaf. */

@@ -45,7 +45,7 @@ export const fillHost = async (
     fillContainers(dataDir, store, chunks, perContainer),
   ]);
   await store.close();
-  // The bulk store does not keep the checksum. Opening the store computes a new one.
+  // The bulk store does not keep the checksum. The agent computes a new one.
   await dropSum(join(dataDir, 'rows'));
   // Or the agent's first syncs would wait for all of this.
   execFileSync('sync', ['--file-system', dataDir]);
