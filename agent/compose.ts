@@ -88,6 +88,7 @@ export const startAgent = async (
     () => backup.samples(),
   );
   const backup: Backup = openBackup(core, services, operatorApi, restoredData);
+  const leftovers = openLeftovers(core, services);
   ring.start();
   tables.start();
   chunks.start();
@@ -117,7 +118,6 @@ export const startAgent = async (
   closing('membership', () => members.leave());
   // Before this host leaves, so that the next watcher knows what it has sent.
   closing('alert delivery', core.alerts.stop);
-  const leftovers = openLeftovers(core, services);
   await s3.start();
   closing('s3', () => s3.stop());
   await http.start();

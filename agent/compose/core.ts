@@ -134,6 +134,7 @@ export const openCore = async (node: Node): Promise<Core> => {
   const tables = openTables({
     discardsDamaged,
     ...{ runtime, rpc, ring, members, formats },
+    stopping: node.stopping,
     soon: machine.peers.soon,
     foundedFormat: cluster.foundedFormat,
     keyValue: sub(keyValue, 'tables'),

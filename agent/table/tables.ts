@@ -105,6 +105,8 @@ export const openTables = (
     readonly keyValue: KeyValue;
     /** The operator gives up the damaged rows that no other host has. */
     readonly discardsDamaged?: boolean;
+    /** Ends the scans of `keysLed`. Their callers stop before the tables, and would wait minutes on a full host. */
+    readonly stopping?: AbortSignal;
     /** Runs the work after the I/O of this turn. The simulator has turns of its own. */
     readonly soon?: (work: () => void) => void;
     /** Where the simulator plants a bug. */
@@ -121,7 +123,7 @@ export const openTables = (
   const { clock, timers, chance } = runtime;
   const log = runtime.log.with({ part: 'table' });
   const { self } = rpc;
-  const index = openKeyIndex({ keyValue, clock, timers, findPlace: placeFinder(world.ring) });
+  const index = openKeyIndex({ ...world, keyValue, clock, timers, findPlace: placeFinder(world.ring) });
   const { findPlace } = index;
   const reindexer = openReindexer({ ring, keyValue, findPlace, timers, log }, settings);
   const checkReady = (partition: number): void => {

@@ -79,12 +79,14 @@ const measure = async (
     await stopAgent(host);
     starts.push(await secondsOf(() => startAgent(host)));
   }
+  const stop = await secondsOf(() => stopAgent(host));
   return {
     chunks: count,
     containers: readdirSync(containerFolderOf(host.dataDir)).length,
     'fill, s': filled,
     'store, MiB': (statSync(join(host.dataDir, 'rows', 'data.mdb')).blocks * 512) / MiB,
     'start, s': quantile(starts, 0.5),
+    'stop, s': stop,
     'memory, MiB': memory,
     'comparison, ms': quantile(comparisons, 0.5) * secondMs,
     'scrubbed/s': scrubbed,

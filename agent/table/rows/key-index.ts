@@ -33,6 +33,7 @@ export const openKeyIndex = (world: {
   readonly findPlace: FindPlace;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly timers: Pick<Timers, 'sleep'>;
+  readonly stopping?: AbortSignal | undefined;
 }): KeyIndex => {
   const { keyValue, clock } = world;
   const indexes = new Map<string, Index>();
@@ -42,7 +43,7 @@ export const openKeyIndex = (world: {
   };
 
   async function* pages(): AsyncGenerator<ReturnType<typeof listGroups>, void> {
-    for (let from: Uint8Array | undefined; ; await world.timers.sleep(1)) {
+    for (let from: Uint8Array | undefined; ; await world.timers.sleep(1, world.stopping)) {
       const groups = listGroups(keyValue, from);
       const last = groups.at(-1);
       if (!last) return;
