@@ -133,14 +133,16 @@ export const promote = async ({ cloud }, site, body = {}) => {
     if (!backup?.isHandedOver || site.isRival) forgiveLoss(cloud, backup?.id);
     cloud.era++;
   }
-  const { report } = await cloud.until(`the promotion of site ${site.name}`, async (saw) => {
+  const { promoted } = await cloud.until(`the promotion of site ${site.name}`, async (saw) => {
     const { json, text } = await site.operate('GET', '/standby');
     saw(text);
-    return json?.standby?.phase === 'promoted' && json.standby.promoted;
+    return json?.standby?.phase === 'promoted' && json.standby;
   });
   // A build can outlast the hand-over's grace.
   for (const server of cloud.tenants.flatMap(({ servers }) => [...servers]))
-    server.mayBeLost ||= report.includes(`(${server.id}): Dropped, because it was still being built`);
+    server.mayBeLost ||= promoted?.report.includes(
+      `(${server.id}): Dropped, because it was still being built`,
+    );
   await untilServing(cloud, site);
   if (site === cloud.site) return false;
   for (const server of cloud.tenants.flatMap(({ servers }) => [...servers])) server.points = [];
