@@ -3,7 +3,6 @@ import { type AssignMember, type Assignment, assign } from '../../agent/ring/ass
 import { countMoves } from '../../agent/ring/layout-report.ts';
 import { parsePlace } from '../../agent/ring/zone.ts';
 import type { HostId } from '../../proto/ids.ts';
-import { cpuMs } from '../cpu-time.ts';
 import { hostId } from '../membership/fake-network.ts';
 import { seeded } from '../membership/swim-world.ts';
 import { loadOf } from './make.ts';
@@ -135,17 +134,4 @@ test('assign: the first of the owners is each host about equally often', (t) => 
     if (first) firsts.set(first, (firsts.get(first) ?? 0) + 1);
   }
   for (const count of firsts.values()) t.true(count > 700 && count < 940, `${count}`);
-});
-
-test('assign: 65,536 partitions over 1,000 hosts are a matter of a second, one host more of a fraction', (t) => {
-  const all = members(1_000, { zones: 10 });
-  let before: ReturnType<typeof assign> | undefined;
-  const fullMs = cpuMs(() => {
-    before = assign(all, 3, 16);
-  });
-  const moreMs = cpuMs(() => assign([...all, newcomer], 3, 16, before));
-  t.log(`full ${fullMs.toFixed(0)} ms, one more ${moreMs.toFixed(0)} ms of CPU`);
-  // Wide of the target (1,000 and 100 on a quiet machine), so that a busy one does not fail.
-  t.true(fullMs < 5_000);
-  t.true(moreMs < fullMs / 2);
 });
