@@ -1,5 +1,7 @@
 /** What a host says of its chunks and fragments while they are incomplete, not yet indexed, or asked for wrongly. */
+import { cpSync } from 'node:fs';
 import test from 'ava';
+import { openChunkIndex } from '../../agent/chunk/container/chunk-index.ts';
 import { openDataDirectory } from '../../agent/chunk/disk/data-directory.ts';
 import { digestOfAll } from '../../agent/chunk/local/census.ts';
 import { openChunkFiles } from '../../agent/chunk/local/chunk-files.ts';
@@ -10,6 +12,7 @@ import { fragmentShelf, stripeFiles } from '../../agent/chunk/stripe/files.ts';
 import { stripeIdOf } from '../../agent/chunk/stripe/name.ts';
 import { stripeRing } from '../../agent/chunk/stripe/place.ts';
 import { memoryKeyValue } from '../../agent/store/memory-key-value.ts';
+import { sub } from '../../agent/store/namespace.ts';
 import { useVirtualTime } from '../fake/steady-time.ts';
 import { holds, putSome, removeAll } from './holdings.ts';
 import { beforeContainers, chunkFolder, someChunk } from './open-files.ts';
@@ -118,4 +121,31 @@ test('transfer: a malformed request is refused, and a share of the reserve lies 
   t.is(await send('PUT', 'reserve', '0', [bytes, Buffer.alloc(4194304)]), 'TOO_LARGE');
   for (const share of ['-1', 'x', '0.5', '2']) await send('PUT', 'reserve', share);
   t.deepEqual(shares, [0, 0, 0.5, 1]);
+});
+
+test('a container that was copied to a second directory is counted in one of them', async (t) => {
+  await using folder = await chunkFolder();
+  const ids = await putSome(await folder.open(), 3, 100);
+  cpSync(`${folder.path}/v2`, `${folder.path}/copy/v2`, { recursive: true });
+  const files = await folder.open({}, 'copy');
+  await files.indexed();
+  const counts = () => files.directories.map(({ path }) => files.held(path).chunks);
+  t.deepEqual(counts(), [0, 3]);
+  await removeAll(files, ids.slice(1));
+  t.deepEqual([counts(), files.held().usedBytes], [[0, 1], 100]);
+});
+
+test("a damaged count does not empty a directory, and the audit makes the host's sums right again", async (t) => {
+  await using folder = await chunkFolder();
+  const ids = await putSome(await folder.open(), 3, 100);
+  const index = openChunkIndex(sub(folder.store, 'chunk-index'), {});
+  await index.transact((writer) => {
+    for (const container of index.usages.keys())
+      writer.update(container, (usage) => ({ ...usage, chunks: Number.POSITIVE_INFINITY, bytes: 1e-300 }));
+  });
+  const files = await folder.open();
+  await files.indexed();
+  t.false(files.isEmpty(folder.path));
+  await files.audit(signal);
+  await holds(t, files, ids);
 });

@@ -24,6 +24,8 @@ export interface IndexWriter {
   update(container: string, change: (usage: Usage) => Usage | undefined): void;
 }
 
+type UsageListener = (container: string, before: Usage | undefined, after: Usage | undefined) => void;
+
 export interface ChunkIndex {
   get(name: ChunkId): Location | undefined;
   /** On disk when it resolves. */
@@ -36,6 +38,8 @@ export interface ChunkIndex {
   audit(signal: AbortSignal): Promise<number>;
   /** By container. A change replaces the object. */
   readonly usages: ReadonlyMap<string, Usage>;
+  /** Called with each change of `usages`. */
+  onUsage(listener: UsageListener): void;
 }
 
 export const isSameLocation = (a: Location | undefined, b: Location): boolean =>
@@ -112,6 +116,7 @@ export const openChunkIndex = (store: KeyValue, timers: Pick<Timers, 'sleep'>): 
   const usages = new Map<string, Usage>();
   for (const { key, value } of store.range(rangeOf(keys.usageKind, wholeRing)))
     usages.set(keys.containerIn(key), keys.decodeUsage(value));
+  const usageListeners: UsageListener[] = [];
 
   let keysSinceRest = 0;
   /** Pages of decoded keys. Lets other work run between them, also when many short spans are read in a row. */
@@ -146,6 +151,7 @@ export const openChunkIndex = (store: KeyValue, timers: Pick<Timers, 'sleep'>): 
 
   return {
     usages,
+    onUsage: (listener) => void usageListeners.push(listener),
     get: (name) => locationIn(store, keys.entryKey(name)),
     async transact(work) {
       const changed = new Map<string, Usage | undefined>();
@@ -156,9 +162,11 @@ export const openChunkIndex = (store: KeyValue, timers: Pick<Timers, 'sleep'>): 
           else writer.delete(keys.usageKey(container));
         return done;
       });
-      for (const [container, usage] of changed)
+      for (const [container, usage] of changed) {
+        for (const listener of usageListeners) listener(container, usages.get(container), usage);
         if (usage) usages.set(container, usage);
         else usages.delete(container);
+      }
       return result;
     },
     async *entries(span = wholeRing, after) {

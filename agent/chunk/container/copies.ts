@@ -14,6 +14,7 @@ import { type Appender, openAppender } from './appender.ts';
 import { isAligned } from './batch.ts';
 import type { ChunkIndex } from './chunk-index.ts';
 import type { Location } from './index-keys.ts';
+import { emptyTally, type Tally } from './tally.ts';
 
 /** A directory, with what this shelf keeps about it. */
 export interface Home {
@@ -21,6 +22,7 @@ export interface Home {
   readonly appender: Appender;
   /** The container that stands for its single files. */
   readonly singles: string;
+  readonly tally: Tally;
   /** Puts under way. */
   writes: number;
 }
@@ -32,7 +34,9 @@ export interface Copy extends Location {
 export interface Copies {
   readonly homes: readonly Home[];
   /** By container. One that the index knows and this lacks is lost, or its disk is not there. */
-  readonly homeOf: Map<string, Home>;
+  readonly homeOf: ReadonlyMap<string, Home>;
+  /** After its file was removed. */
+  forget(container: string): void;
   addHome(directory: DataDirectory): Home;
   /** Its containers count as lost from then on. */
   removeHome(home: Home): void;
@@ -61,6 +65,20 @@ export const openCopies = async ({
   readonly chance: Pick<Chance, 'random'>;
 }): Promise<Copies> => {
   const homeOf = new Map<string, Home>();
+  index.onUsage((container, before, after) => {
+    const tally = homeOf.get(container)?.tally;
+    tally?.subtract(container, before);
+    tally?.add(container, after);
+  });
+  const forget = (container: string): void => {
+    homeOf.get(container)?.tally.subtract(container, index.usages.get(container));
+    homeOf.delete(container);
+  };
+  const assign = (container: string, home: Home): void => {
+    if (homeOf.has(container)) forget(container);
+    homeOf.set(container, home);
+    home.tally.add(container, index.usages.get(container));
+  };
   const randomDigits = (): string =>
     Math.floor(chance.random() * 2 ** 24)
       .toString(16)
@@ -68,7 +86,7 @@ export const openCopies = async ({
   const newContainer = (home: Home): string => {
     const container = randomDigits() + randomDigits();
     if (homeOf.has(container) || index.usages.has(container)) return newContainer(home);
-    homeOf.set(container, home);
+    assign(container, home);
     return container;
   };
   const homes: Home[] = [];
@@ -77,10 +95,10 @@ export const openCopies = async ({
       directory,
       appender: openAppender({ directory, index, newContainer: () => newContainer(home) }),
       singles: chunkIdOf(Buffer.from(directory.path)).slice(0, 12),
+      tally: emptyTally(),
       writes: 0,
     };
-    if (directory.singles.folders.length > 0 || !formats.has('chunkContainers'))
-      homeOf.set(home.singles, home);
+    if (directory.singles.folders.length > 0 || !formats.has('chunkContainers')) assign(home.singles, home);
     homes.push(home);
     return home;
   };
@@ -93,8 +111,7 @@ export const openCopies = async ({
       }),
     ),
   );
-  for (const [at, home] of homes.entries())
-    for (const container of listed[at] ?? []) homeOf.set(container, home);
+  for (const [at, home] of homes.entries()) for (const container of listed[at] ?? []) assign(container, home);
 
   const writeSingle = async (name: ChunkId, bytes: Uint8Array, home: Home): Promise<void> => {
     await home.directory.singles.write(name, bytes);
@@ -113,10 +130,11 @@ export const openCopies = async ({
   return {
     homes,
     homeOf,
+    forget,
     addHome,
     removeHome(home) {
       homes.splice(homes.indexOf(home), 1);
-      for (const [container, own] of homeOf) if (own === home) homeOf.delete(container);
+      for (const [container, own] of homeOf) if (own === home) forget(container);
     },
     release,
     find(name) {

@@ -123,7 +123,7 @@ const indexContainer = async (
   if (index.usages.has(container)) return;
   // It holds only dead records, and the disk was too full to note that. Compaction would never find it.
   await containers.remove(container);
-  copies.homeOf.delete(container);
+  copies.forget(container);
 };
 
 /** Walks the whole index, so it is for faults only. */

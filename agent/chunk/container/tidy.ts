@@ -6,20 +6,14 @@
  */
 import { hasCode } from '../../../proto/error.ts';
 import type { ChunkId } from '../../../proto/ids.ts';
-import {
-  batchBytesMax,
-  batchRecordsMax,
-  blockBytes,
-  deadBytesMin,
-  roundToBlocks,
-  tightFreeBytes,
-} from '../limits.ts';
+import { batchBytesMax, batchRecordsMax, blockBytes, roundToBlocks, tightFreeBytes } from '../limits.ts';
 import type { BufferPool } from '../pacing/buffer-pool.ts';
 import type { Copy, Home } from './copies.ts';
 import { isSingle } from './copies.ts';
 import type { Usage } from './index-keys.ts';
 import { indexSingles } from './recover.ts';
 import { type LiveRecord, type SurveyParts, surveyContainer } from './survey.ts';
+import { isWorthCompacting } from './tally.ts';
 
 export interface TidyParts extends SurveyParts {
   readonly buffers: BufferPool;
@@ -111,7 +105,7 @@ const compact = async (
   }
   if ((index.usages.get(container)?.chunks ?? 0) !== 0) return;
   await containers.remove(container);
-  copies.homeOf.delete(container);
+  copies.forget(container);
   await index.transact((writer) => writer.update(container, () => undefined));
 };
 
@@ -132,31 +126,23 @@ const compactWithLeastRoom = async (
     }
 };
 
-/** Normally at most half of a container is dead, which bounds the copying. A disk that is nearly full spends more. */
-const isWorthCompacting = ({ chunks, bytes, deadBytes }: Usage, isOpen: boolean, isTight: boolean): boolean =>
-  chunks === 0 || (deadBytes > (isTight ? bytes / 16 : bytes) && (!isOpen || deadBytes >= deadBytesMin));
+/** The containers of a directory that are worth compacting. */
+const dueContainers = (
+  { directory, appender, singles, tally }: Home,
+  isTight: boolean,
+): [string, Usage][] => {
+  if (directory.retired !== undefined) return [];
+  const sparse = tally.sparse[directory.containers.holesFreeSpace ? 'withHoles' : 'withoutHoles'];
+  return [...sparse].filter(
+    ([container, usage]) =>
+      container !== singles && isWorthCompacting(usage, appender.isOpen(container), isTight),
+  );
+};
 
-/**
- * Earlier releases counted a punched record as freed on every file system. What a container has beyond its live records,
- * with a block each for header and padding, shows those too.
- */
-const withPunchedBytes = (usage: Usage): Usage => ({
-  ...usage,
-  deadBytes: Math.max(usage.deadBytes, usage.end - usage.bytes - 2 * blockBytes * usage.chunks),
-});
-
-/** The containers of all directories that are worth compacting. */
-function* dueContainers({ index, copies }: TidyParts, isTight: boolean): Generator<[string, Usage, Home]> {
-  for (const [container, counted] of index.usages) {
-    const home = copies.homeOf.get(container);
-    if (!home || container === home.singles || home.directory.retired !== undefined) continue;
-    const usage = home.directory.containers.holesFreeSpace ? counted : withPunchedBytes(counted);
-    if (isWorthCompacting(usage, home.appender.isOpen(container), isTight)) yield [container, usage, home];
-  }
-}
-
-export const compactableBytes = (parts: TidyParts): number =>
-  dueContainers(parts, true).reduce((sum, [, { deadBytes }]) => sum + deadBytes, 0);
+export const compactableBytes = ({ copies }: TidyParts): number =>
+  copies.homes
+    .flatMap((home) => dueContainers(home, true))
+    .reduce((sum, [, { deadBytes }]) => sum + deadBytes, 0);
 
 /** The emptiest first: they need the least room. One that fails does not keep the others waiting. */
 export const compactHome = async (
@@ -168,7 +154,7 @@ export const compactHome = async (
 ): Promise<void> => {
   const { log } = parts;
   const isTight = isUrgent || (await home.directory.freeBytes()) < tightFreeBytes;
-  const due = [...dueContainers(parts, isTight).filter(([, , own]) => own === home)];
+  const due = dueContainers(home, isTight);
   for (const [container] of due.sort(([, a], [, b]) => a.bytes - b.bytes)) {
     signal.throwIfAborted();
     if (!home.appender.close(container)) continue;

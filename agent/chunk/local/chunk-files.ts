@@ -162,12 +162,11 @@ export const openChunkFiles = async (
     copies.homes.find(({ directory }) => directory.path === path && inUse(directory));
   const held = (path?: string): Held => {
     let [chunks, usedBytes, singleFiles] = [0, 0, 0];
-    for (const [container, usage] of index.usages) {
-      const home = copies.homeOf.get(container);
-      if (!home || !inUse(home.directory) || (path !== undefined && home.directory.path !== path)) continue;
-      chunks += usage.chunks;
-      usedBytes += usage.bytes;
-      if (container === home.singles) singleFiles += usage.chunks;
+    for (const { directory, tally, singles } of copies.homes) {
+      if (!inUse(directory) || (path !== undefined && directory.path !== path)) continue;
+      chunks += tally.chunks;
+      usedBytes += tally.bytes;
+      if (copies.homeOf.has(singles)) singleFiles += index.usages.get(singles)?.chunks ?? 0;
     }
     return { chunks, usedBytes, singleFiles };
   };
