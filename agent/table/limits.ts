@@ -218,6 +218,8 @@ export const rangeFillRetryMs = 30 * secondMs;
 export const indexedKeysMax = 10_000;
 /** The keys are then scanned for again, which drops those that have no rows any more. */
 export const keyIndexAgeMsMax = 6 * hourMs;
+/** A page of that scan. It takes minutes on a full host, and meanwhile each step of a request waits for one page. */
+export const keyScanGroupsMax = 200;
 /** By then the writes that were under way at the first scan have ended. */
 export const keyIndexRescanMs = minuteMs;
 /** A store with fewer groups is scanned for each list of keys. */

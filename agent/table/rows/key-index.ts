@@ -10,7 +10,13 @@
 import { coalesce } from '../../base/coalesce.ts';
 import type { Clock, Timers } from '../../runtime/ports.ts';
 import type { KeyValueReader } from '../../store/key-value.ts';
-import { indexedKeysMax, keyIndexAgeMsMax, keyIndexRescanMs, unindexedGroupsMax } from '../limits.ts';
+import {
+  indexedKeysMax,
+  keyIndexAgeMsMax,
+  keyIndexRescanMs,
+  keyScanGroupsMax,
+  unindexedGroupsMax,
+} from '../limits.ts';
 import { type FindPlace, justAfter } from '../storage/keys.ts';
 import { groupAt, listGroups } from '../storage/row-store.ts';
 
@@ -44,7 +50,7 @@ export const openKeyIndex = (world: {
 
   async function* pages(): AsyncGenerator<ReturnType<typeof listGroups>, void> {
     for (let from: Uint8Array | undefined; ; await world.timers.sleep(1, world.stopping)) {
-      const groups = listGroups(keyValue, from);
+      const groups = listGroups(keyValue, from, keyScanGroupsMax);
       const last = groups.at(-1);
       if (!last) return;
       yield groups;
