@@ -1,5 +1,5 @@
 import test from 'ava';
-import { groupsLookedMax } from '../../agent/table/limits.ts';
+import { keyScanGroupsMax } from '../../agent/table/limits.ts';
 import { withOneAgent } from '../sim/whole/one-agent.ts';
 
 /** From the next start on, each page of a scan of all groups is followed by another. */
@@ -8,7 +8,7 @@ const makeEndless = ({ writer }) => {
   const scans = { pages: 0 };
   let some = [];
   writer.range = (bounds) => {
-    if (bounds.limit !== groupsLookedMax) return range(bounds);
+    if (bounds.limit !== keyScanGroupsMax) return range(bounds);
     scans.pages++;
     if (some.length === 0) some = [...range(bounds)].slice(0, 1);
     return some;
