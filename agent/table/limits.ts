@@ -218,7 +218,7 @@ export const rangeFillRetryMs = 30 * secondMs;
 export const indexedKeysMax = 10_000;
 /** The keys are then scanned for again, which drops those that have no rows any more. */
 export const keyIndexAgeMsMax = 6 * hourMs;
-/** A page of that scan. It takes minutes on a full host, and meanwhile each step of a request waits for one page. */
+/** Groups in one page of the scan for keys. Each page blocks the main thread, and a full host's scan lasts minutes. */
 export const keyScanGroupsMax = 200;
 /** By then the writes that were under way at the first scan have ended. */
 export const keyIndexRescanMs = minuteMs;

@@ -5,7 +5,7 @@ import type { Usage } from './index-keys.ts';
 export interface Tally {
   chunks: number;
   bytes: number;
-  /** The containers that may be worth compacting. That holes free no space can turn out at any time, so both cases are kept. */
+  /** The containers that may be worth compacting. A directory can stop punching holes at any time, so both cases are kept. */
   readonly sparse: Readonly<Record<'withHoles' | 'withoutHoles', Map<string, Usage>>>;
   add(container: string, usage: Usage | undefined): void;
   subtract(container: string, usage: Usage | undefined): void;
@@ -28,7 +28,7 @@ const withPunchedBytes = (usage: Usage): Usage => ({
   deadBytes: Math.max(usage.deadBytes, usage.end - usage.bytes - 2 * blockBytes * usage.chunks),
 });
 
-/** A damaged count must neither spoil a sum beyond its correction, nor make a directory look empty. */
+/** A damaged count such as Infinity could never be subtracted again. It counts as 1, so the directory does not look empty. */
 const countable = (count: number): number => (Number.isSafeInteger(count) ? count : 1);
 
 export const emptyTally = (): Tally => ({
