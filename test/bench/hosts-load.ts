@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { mapLimit } from '../../agent/base/map-limit.ts';
 import { KiB } from '../../proto/units.ts';
 import type { AgentHost } from '../agents/host.ts';
-import { type LanCluster, untilNo } from './lan-cluster.ts';
+import { type LanCluster, report, untilNo } from './lan-cluster.ts';
 
 const containers = ['a', 'b', 'c', 'd'];
 /** One is stored in its row, the other as a chunk. */
@@ -65,10 +65,18 @@ export const openLoad = async ({ hosts, first, user }: LanCluster): Promise<Load
         for (; !isOver; await sleep(pauseMs)) {
           const path = `${container}/${uploads++}`;
           const body = randomBytes(sizes[randomInt(sizes.length)] ?? 0);
-          if ((await user.object(anyHost(), 'PUT', path, { body })).status === 201) {
+          const host = anyHost();
+          const answer = await user.object(host, 'PUT', path, { body });
+          if (answer.status === 201) {
             digests.set(path, digestOf(body));
             outcome.acknowledged.push(path);
-          } else outcome.failed++;
+          } else {
+            outcome.failed++;
+            const where = serving.has(host) ? host.name : `${host.name}, now out of service,`;
+            report(
+              `${where} failed ${path} of ${body.length} bytes: ${answer.status} ${answer.error || answer.body}`,
+            );
+          }
         }
       };
       const working = work().finally(() => {

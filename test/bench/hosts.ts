@@ -21,6 +21,8 @@ const settleMs = sized(60 * secondMs, 0);
 const idleSecondsMin = sized(60, 1);
 /** Long enough for the others to declare the zone dead. */
 const outageMs = sized(30 * secondMs, secondMs);
+/** An upload that has just chosen a host reaches it in this time. */
+const connectMs = secondMs;
 
 /** They are in one zone, so each partition keeps its quorum. */
 const restartsAtOnce = 2;
@@ -47,6 +49,7 @@ const surviveFaults = async (cluster: LanCluster): Promise<void> => {
     for (const [number, zone] of sized(cluster.zones, [lost]).entries()) {
       await mapLimit(zone, restartsAtOnce, async (host) => {
         load.serving.delete(host);
+        await sleep(connectMs);
         await host.stop();
         await cluster.start(host);
         await cluster.untilReady(host);
