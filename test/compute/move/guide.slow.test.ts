@@ -151,13 +151,14 @@ test('a drain moves the guest away without a reboot', async (t) => {
 
 test('a full cluster pauses the guest, says why, and resumes it when there is room', async (t) => {
   const boot = await bootId();
+  // Once the disk is full, any write of the guest's own pauses it, and nobody can log in.
+  const writer = 'until [ -e done ]; do date >> dates && sync || exit; sleep 1; done; echo ok > done';
+  await ssh(`(${writer}) > /dev/null 2>&1 &`);
   const ballast = join(world.disk, 'ballast');
   // Less than chunks must leave free, and more than logs must.
   const { bavail, bsize } = statfsSync(world.disk);
   execFileSync('fallocate', ['--length', String(bavail * bsize - 950 * MiB), ballast]);
   t.teardown(() => rmSync(ballast, { force: true }));
-  const writer = 'until [ -e done ]; do date >> dates && sync || exit; sleep 1; done; echo ok > done';
-  await ssh(`(${writer}) > /dev/null 2>&1 &`);
   await healthSays(new RegExp(`Server ${world.server.id} is paused until there is room`));
   rmSync(ballast);
   await healthSays(/^green/);
