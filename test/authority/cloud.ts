@@ -2,7 +2,6 @@
 
 import { createHmac, hash } from 'node:crypto';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
-import { Agent, request } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parse } from 'yaml';
@@ -13,27 +12,11 @@ import { startAgent } from '../../agent/compose.ts';
 import { openPasswords } from '../../agent/identity/password.ts';
 import { systemRuntime } from '../../agent/runtime/system/runtime.ts';
 import { fakeComputeSystem } from '../fake/compute-system.ts';
+import { exchange } from '../fake/exchange.ts';
 import { fakeNetwork } from '../fake/network.ts';
 import { recordingRuntime } from '../peer/cluster.ts';
 import { takePorts } from '../ports.ts';
 import { until } from '../until.ts';
-
-// Without a timeout, an idle connection can be reused just as the server closes it.
-const connections = new Agent({ keepAlive: true, timeout: 5_000 });
-
-const exchange = (url, method, headers, body) =>
-  new Promise((resolve, reject) => {
-    const all = { ...headers, 'content-length': Buffer.byteLength(body) };
-    request(url, { method, headers: all, agent: connections }, async (answer) => {
-      const text = Buffer.concat(await answer.toArray()).toString();
-      resolve({ status: answer.statusCode, headers: answer.headers, text });
-    })
-      .on('upgrade', (_, socket) =>
-        resolve({ status: 101, headers: {}, text: String(socket.destroy() && '') }),
-      )
-      .on('error', reject)
-      .end(body);
-  });
 
 /** Signature version 4. */
 const signed = ({ access, secret }, method, url, body) => {
@@ -121,7 +104,7 @@ export const startCloud = async () => {
     const auth = { identity: { methods: [method], [method]: proof }, scope };
     const { headers, text } = await send({}, 'POST', '/identity/v3/auth/tokens?nocatalog', { auth });
     const { user, project } = JSON.parse(text).token;
-    return { token: headers['x-subject-token'], user: user.id, project: project?.id };
+    return { token: headers.get('x-subject-token'), user: user.id, project: project?.id };
   };
   const { password } = parse(await readFile(join(data, 'clouds.yaml'), 'utf8')).clouds.shoal.auth;
   const named = { name: 'admin', domain: { id: 'default' } };
