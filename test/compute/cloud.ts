@@ -34,10 +34,17 @@ import { bulkOver } from '../fake/bulk.ts';
 import { fakeContent } from '../fake/content.ts';
 import { fakeBuses } from '../fake/device-buses.ts';
 import { fakeDisks } from '../fake/disks.ts';
-import { fakeAuthenticate, fakeRuntime, startApi } from '../fake/http.ts';
+import { exchange } from '../fake/exchange.ts';
+import { fakeAuthenticate, fakeRuntime } from '../fake/http.ts';
 import { type FakeHypervisor, fakeHypervisor } from '../fake/hypervisor.ts';
 import { idle, untilSettled } from '../fake/idle.ts';
 import { fakeTables } from '../fake/tables.ts';
+import { sharedRouter } from './shared-router.ts';
+
+const startApi = sharedRouter();
+
+/** Every list of the members asks each host for its load, which the real gauge reads from a file. */
+const gauges = { ...computeSystem.gauges, loadAverages: () => [0.5, 0.25, 0.1] };
 
 /** All hosts open the same tables. */
 const sharedTables = () => {
@@ -382,6 +389,7 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
           hold: options.hold,
           system: {
             ...computeSystem,
+            gauges,
             buses: fakeBuses(options.devices),
             readHost: options.readHost ?? (async () => idleHost),
           },
@@ -483,22 +491,17 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
 
 export const callApi = async (url: string, method: string, options: CallOptions = {}): Promise<Answer> => {
   const { token = 'member:p1', body, headers } = options;
-  const answer = await fetch(url, {
+  const answer = await exchange(
+    url,
     method,
-    headers: {
+    {
       ...(token && { 'x-auth-token': token }),
       ...(body !== undefined && { 'content-type': 'application/json' }),
       ...headers,
     },
-    ...(body !== undefined && { body: typeof body === 'string' ? body : JSON.stringify(body) }),
-  });
-  const text = await answer.text();
-  return {
-    status: answer.status,
-    headers: answer.headers,
-    text,
-    body: text.startsWith('{') ? JSON.parse(text) : {},
-  };
+    typeof body === 'string' ? body : JSON.stringify(body),
+  );
+  return { ...answer, body: answer.text.startsWith('{') ? JSON.parse(answer.text) : {} };
 };
 
 export interface SeenServer {

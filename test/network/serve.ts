@@ -8,11 +8,15 @@ import { openNetwork } from '../../agent/network/open-network.ts';
 import { openServices } from '../../proto/client/client.ts';
 import { ShoalError } from '../../proto/error.ts';
 import { collectionPath } from '../../proto/rest/network.ts';
-import { fakeRuntime, startApi } from '../fake/http.ts';
+import { sharedRouter } from '../compute/shared-router.ts';
+import { exchange } from '../fake/exchange.ts';
+import { fakeRuntime } from '../fake/http.ts';
 import { fakeTables } from '../fake/tables.ts';
 import { sharedTables } from '../identity/hooked-tables.ts';
 import { hostId } from '../membership/fake-network.ts';
 import { testMembers } from '../table/network.ts';
+
+const startApi = sharedRouter();
 
 export const startNetworkApi = async (t: ExecutionContext, formatLevel?: number) => {
   const tables = fakeTables();
@@ -54,12 +58,9 @@ export const startNetworkApi = async (t: ExecutionContext, formatLevel?: number)
   t.teardown(api.stop);
 
   const call = async (method: string, path: string, body?: unknown, token = 'member:a', headers = {}) => {
-    const answer = await fetch(`${api.url}/network/v2.0${path}`, {
-      method,
-      headers: { 'x-auth-token': token, 'content-type': 'application/json', ...headers },
-      body: JSON.stringify(body),
-    });
-    return { status: answer.status, body: JSON.parse((await answer.text()) || 'null') };
+    const all = { 'x-auth-token': token, 'content-type': 'application/json', ...headers };
+    const answer = await exchange(`${api.url}/network/v2.0${path}`, method, all, JSON.stringify(body));
+    return { status: answer.status, body: JSON.parse(answer.text || 'null') };
   };
   const create = async (kind: string, fields: object, token?: string) => {
     const { status, body } = await call('POST', collectionPath(kind), { [kind]: fields }, token);

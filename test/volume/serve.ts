@@ -7,14 +7,18 @@ import { backups, snapshots, volumes } from '../../agent/volume/model/collection
 import { jobs } from '../../agent/volume/model/jobs.ts';
 import { openStore } from '../../agent/volume/model/store.ts';
 import { openVolumes, type VolumeService } from '../../agent/volume/open-volumes.ts';
+import { sharedRouter } from '../compute/shared-router.ts';
 import { fakeDisks } from '../fake/disks.ts';
-import { fakeRuntime, startApi } from '../fake/http.ts';
+import { exchange } from '../fake/exchange.ts';
+import { fakeRuntime } from '../fake/http.ts';
 import { untilSettled } from '../fake/idle.ts';
 import { fakeTables } from '../fake/tables.ts';
 import { serveImages } from '../image/serve.ts';
 import { hostId } from '../membership/fake-network.ts';
 import { serveObjects } from '../object/serve.ts';
 import { testMembers } from '../table/network.ts';
+
+const startApi = sharedRouter();
 
 export const MiB = 2 ** 20;
 export const caller = { projectId: 'p1', userId: 'u-p1', isAdmin: false };
@@ -96,16 +100,13 @@ export const openCluster = async (t, formatLevel?: number) => {
     t.teardown(stop);
 
     const call = async (method, path, body?, { token = 'member:p1', version = '3.71' } = {}) => {
-      const answer = await fetch(`${api.url}/volume/v3${path}`, {
-        method,
-        headers: {
-          'x-auth-token': token,
-          'content-type': 'application/json',
-          'openstack-api-version': `volume ${version}`,
-        },
-        body: JSON.stringify(body),
-      });
-      return { status: answer.status, body: JSON.parse((await answer.text()) || 'null') };
+      const headers = {
+        'x-auth-token': token,
+        'content-type': 'application/json',
+        'openstack-api-version': `volume ${version}`,
+      };
+      const answer = await exchange(`${api.url}/volume/v3${path}`, method, headers, JSON.stringify(body));
+      return { status: answer.status, body: JSON.parse(answer.text || 'null') };
     };
     const ok = async (...args: Parameters<typeof call>) => {
       const { status, body } = await call(...args);
