@@ -36,10 +36,14 @@ const world = (places = 1) => {
 };
 
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
-async function* pieces(count: number, each: () => void = () => {}): AsyncGenerator<Uint8Array, void> {
+async function* pieces(
+  count: number,
+  each: () => void = () => {},
+  make: (length: number) => Uint8Array = randomBytes,
+): AsyncGenerator<Uint8Array, void> {
   for (let index = 0; index < count; index++) {
     each();
-    yield randomBytes(64 * KiB);
+    yield make(64 * KiB);
   }
 }
 
@@ -59,7 +63,7 @@ test('upload buffers: a slow source without a place is cut short, and its bytes 
     got.map(({ length }) => length),
     Array(5).fill(bufferBytesMin),
   );
-  t.deepEqual(Buffer.concat(got), Buffer.concat(sent));
+  t.true(Buffer.concat(got).equals(Buffer.concat(sent)));
 });
 
 test('upload buffers: a slow source of whole chunks waits for a place, and is not cut short', async (t) => {
@@ -114,8 +118,13 @@ test('upload buffers: a source that hangs in a long buffer is cut as it is, and 
 test('upload buffers: a long slow upload waits for a place in the end, or its list would grow too long', async (t) => {
   const here = world(0);
   let cuts = 0;
+  const piece = randomBytes(64 * KiB);
   const slow = cut(
-    pieces(impatientBytesMax / (64 * KiB) + 2, () => here.pass(1_000)),
+    pieces(
+      impatientBytesMax / (64 * KiB) + 2,
+      () => here.pass(1_000),
+      () => piece,
+    ),
     chunkBytesMax,
     idle,
     here,

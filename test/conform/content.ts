@@ -46,7 +46,7 @@ export const contentSuite = (test: TestFn, name: string, open: () => Promise<Con
       t.is(written.content.kind, size <= 16 * KiB ? 'inline' : 'chunks');
       for (const digest of ['md5', 'sha256', 'sha512'] as const)
         t.is(written.digests[digest], createHash(digest).update(bytes).digest('hex'));
-      t.is(md5(await collect(store.content.read(written.content))), md5(bytes));
+      t.true(bytes.equals(await collect(store.content.read(written.content))));
     });
 
   for (const size of [16 * KiB, 16 * KiB + 1])
@@ -62,7 +62,7 @@ export const contentSuite = (test: TestFn, name: string, open: () => Promise<Con
       }
       const written = await store.content.write(trickle(), { user: 'object:a', bytesMax, digests: ['md5'] });
       t.is(written.digests.md5, md5(bytes));
-      t.is(md5(await collect(store.content.read(written.content))), md5(bytes));
+      t.true(bytes.equals(await collect(store.content.read(written.content))));
     });
 
   test(`content (${name}): ranges across borders of chunks give exactly their bytes`, async (t) => {
@@ -77,7 +77,7 @@ export const contentSuite = (test: TestFn, name: string, open: () => Promise<Con
       [9 * MiB - 5, 9 * MiB],
       [7, 7],
     ] as const)
-      t.is(md5(await collect(store.content.read(content, { start, end }))), md5(bytes.subarray(start, end)));
+      t.true(bytes.subarray(start, end).equals(await collect(store.content.read(content, { start, end }))));
   });
 
   for (const size of [0, 1000, 20 * KiB, 5 * MiB])
@@ -91,10 +91,9 @@ export const contentSuite = (test: TestFn, name: string, open: () => Promise<Con
       t.is(length, size);
       t.is(digests.md5, md5(bytes));
       const [start, end] = [Math.floor(size / 2), size];
-      t.is(md5(await collect(store.content.read(content, { vault }))), md5(bytes));
-      t.is(
-        md5(await collect(store.content.read(content, { vault, start, end }))),
-        md5(bytes.subarray(start, end)),
+      t.true(bytes.equals(await collect(store.content.read(content, { vault }))));
+      t.true(
+        bytes.subarray(start, end).equals(await collect(store.content.read(content, { vault, start, end }))),
       );
       const others = openVault(randomBytes(32));
       if (size > 0)
@@ -115,10 +114,7 @@ export const contentSuite = (test: TestFn, name: string, open: () => Promise<Con
         [size >> 1, (size >> 1) + 100],
         [size - 1, size],
       ] as const)
-        t.is(
-          md5(await collect(store.content.read(content, { start, end }))),
-          md5(bytes.subarray(start, end)),
-        );
+        t.true(bytes.subarray(start, end).equals(await collect(store.content.read(content, { start, end }))));
     });
 
   test(`content (${name}): one byte too many is refused and leaves nothing`, async (t) => {
@@ -153,7 +149,7 @@ export const contentSuite = (test: TestFn, name: string, open: () => Promise<Con
     await store.content.release(content, 'first');
     t.false(await store.isUsedBy('first'));
     t.true(await store.isUsedBy('second'));
-    t.is(md5(await collect(store.content.read(content))), md5(bytes));
+    t.true(bytes.equals(await collect(store.content.read(content))));
     await store.content.release(content, 'second');
     t.false(await store.isUsedBy('second'));
   });

@@ -70,8 +70,8 @@ const openScene = async (world, { hosts: count = 3, chunks = {}, ...settings }) 
         resolve();
       }),
     );
-  const until = async (what, look) => {
-    for (const endMs = world.nowMs() + 2 * minuteMs; world.nowMs() < endMs; await sleep(50)) {
+  const until = async (what, look, everyMs = 50) => {
+    for (const endMs = world.nowMs() + 2 * minuteMs; world.nowMs() < endMs; await sleep(everyMs)) {
       const found = await look();
       if (found) return found;
     }

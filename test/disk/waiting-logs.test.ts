@@ -4,6 +4,8 @@ import { scripted } from './script.ts';
 
 const never = new AbortController().signal;
 const five = { hosts: 5 };
+/** One look at the waiting logs lists every shard of the disks, so it is costly. */
+const lookMs = secondMs;
 
 /** The writer and `partner` have both flushed writes. `lagging` has the first, and `spare` has no copy. */
 const flushOnTwo = async (s) => {
@@ -33,7 +35,7 @@ scripted(
     for (const host of [s.a, partner]) host.killAgent();
     const attached = attach(spare);
     const hosts = [s.a.id, partner.id].sort();
-    const found = await s.until('it is named', async () => (await waiting())[0]);
+    const found = await s.until('it is named', async () => (await waiting())[0], lookMs);
     t.deepEqual(found, { diskId: 'd', projectId: 'p', writerId: 'server', hosts });
     t.true(await s.waits(attached, 10 * secondMs));
 
@@ -59,10 +61,10 @@ scripted(
     const { partner, spare, waiting } = await flushOnTwo(s);
     for (const host of [s.a, partner]) host.cutPower();
     const attached = attach(spare);
-    await s.until('it is named', async () => (await waiting())[0]);
+    await s.until('it is named', async () => (await waiting())[0], lookMs);
     const mend = s.block({ kind: 'seal', to: partner.id });
     await partner.start();
-    await s.until('gossip knows', async () => (await waiting()).length === 0);
+    await s.until('gossip knows', async () => (await waiting()).length === 0, lookMs);
     await s.sleep(2 * secondMs);
     await t.throwsAsync(giveUp(spare), { code: 'CONFLICT', message: /answers/ });
     mend();

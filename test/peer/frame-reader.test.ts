@@ -1,4 +1,5 @@
 import test from 'ava';
+import { toHex } from '../../agent/base/bytes.ts';
 import { frameReader } from '../../agent/peer/rpc/frame-reader.ts';
 import { decodeFrame, encodeFrame, frameKind } from '../../proto/message/peer-frame.ts';
 
@@ -34,11 +35,7 @@ test('frames: however the bytes are cut, the same frames come out', (t) => {
       at = end;
     }
     t.is(reader.pendingBytes, 0, `seed ${seed}`);
-    t.deepEqual(
-      out.map((frame) => Buffer.from(frame)),
-      frames,
-      `seed ${seed}`,
-    );
+    t.deepEqual(out.map(toHex), frames.map(toHex), `seed ${seed}`);
   }
 });
 

@@ -20,19 +20,22 @@ const listOf = (ranking: Ranking, partition: number): HostId[] =>
     (index) => ranking.hosts[index]?.id as HostId,
   );
 
-/** By the definition: all hosts in order of their scores. */
-const orderOf = (ranking: Ranking, partition: number): HostId[] =>
-  ranking.hosts
-    .map(({ id }, index) => ({ id, score: scoreOf(ranking, partition, index) }))
+/** By the definition: the hosts in order of their scores, as far as the score of `last`. */
+const orderOf = (ranking: Ranking, partition: number, last?: HostId): HostId[] => {
+  const scored = ranking.hosts.map(({ id }, index) => ({ id, score: scoreOf(ranking, partition, index) }));
+  const scoreMax = scored.find(({ id }) => id === last)?.score ?? Infinity;
+  return scored
+    .filter(({ score }) => score <= scoreMax)
     .sort((a, b) => a.score - b.score || (a.id < b.id ? -1 : 1))
     .map(({ id }) => id);
+};
 
 /** Every list is the beginning of the whole order; the mean length of them. */
 const meanLength = (ranking: Ranking): number => {
   let places = 0;
   for (let partition = 0; partition < partitions; partition++) {
     const list = listOf(ranking, partition);
-    const order = orderOf(ranking, partition).slice(0, list.length);
+    const order = orderOf(ranking, partition, list.at(-1)).slice(0, list.length);
     if (list.join() !== order.join()) throw new Error(`partition ${partition}: ${list} is not ${order}`);
     places += list.length;
   }

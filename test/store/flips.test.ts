@@ -80,7 +80,7 @@ test('a flipped bit in LMDB is found at the start, or the store reads and writes
     outcomes.add('fault' in store);
     if ('fault' in store) continue;
     const [where, changed] = [`bit ${bit} of ${name}, seed ${seed}`, new Map(model)];
-    t.deepEqual([...rowsOf(store)], sorted(model), where);
+    t.is(JSON.stringify([...rowsOf(store)]), JSON.stringify(sorted(model)), where);
     t.true(
       [...model].every(([key, value]) => textOf(store.get(Buffer.from(key))) === value),
       where,
@@ -88,7 +88,7 @@ test('a flipped bit in LMDB is found at the start, or the store reads and writes
     await churn(store, changed, chance, 40);
     await store.close();
     const again = await openRows(world, directory, 0);
-    t.deepEqual(again.fault ?? [...rowsOf(again)], sorted(changed), where);
+    t.is(again.fault ?? JSON.stringify([...rowsOf(again)]), JSON.stringify(sorted(changed)), where);
     await again.close();
   }
   t.is(outcomes.size, 2);

@@ -129,7 +129,7 @@ for (const [errno, code] of [
     const { stdout, status } = spawnSync(
       'strace',
       [
-        ...['-f', '-o', '/dev/null', '-P', join(directory, 'data.mdb')],
+        ...['-f', '--seccomp-bpf', '-o', '/dev/null', '-P', join(directory, 'data.mdb')],
         ...['-e', `trace=${calls}`, '-e', `inject=${calls}:error=${errno}`],
         ...[process.execPath, fileURLToPath(new URL('failing-writer.ts', import.meta.url)), directory],
       ],

@@ -1,7 +1,7 @@
 import test from 'ava';
 import type { Ballot } from '../../agent/register/ballot.ts';
 import { sub } from '../../agent/store/namespace.ts';
-import { collectLateMs } from '../../agent/table/limits.ts';
+import { collectLateMs, splitLookMs } from '../../agent/table/limits.ts';
 import { raiseCutoff, readCutoff } from '../../agent/table/owner/cutoff.ts';
 import { encodeSortKey, placeFinder } from '../../agent/table/storage/keys.ts';
 import { mergeRow } from '../../agent/table/storage/merge-row.ts';
@@ -124,6 +124,7 @@ test.serial('clearing: a deleted register goes at its age, though no agent runs 
     collectAgeMs: 2.5 * upMs,
     collectEveryMs: 1.2 * upMs,
     compareEveryMs: upMs,
+    lookMs: splitLookMs,
   });
   const [things] = openAll(all);
   await things.change('p', 'r', () => ({ size: 1 }));

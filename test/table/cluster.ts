@@ -65,6 +65,8 @@ export interface ClusterOptions extends CollectSettings {
   readonly scrubEveryMs?: number;
   /** A range with more rows splits, where its table says so. */
   readonly splitRows?: number;
+  /** How often hosts look for ranges to split or drop. A test that lets minutes pass saves CPU with a long period. */
+  readonly lookMs?: number;
   readonly closeRowsMax?: number;
   readonly strayDelayMs?: number;
   readonly widePartitions?: number;
@@ -102,7 +104,7 @@ export const cluster = async (t: ExecutionContext, options: ClusterOptions = {})
         keyValue: sub(host.keyValue, 'table'),
         ...(options.formatsOf && { formats: options.formatsOf(host) }),
       },
-      { ...options, compareEveryMs: options.compareEveryMs ?? 50, lookMs: 20 },
+      { ...options, compareEveryMs: options.compareEveryMs ?? 50, lookMs: options.lookMs ?? 20 },
     );
     options.beforeStart?.(host);
     host.tables.start();

@@ -27,7 +27,7 @@ const shapes: Record<string, unknown> = {
   'a weight that is text': { layout: 1, operations: [{ ...put, weight: '1' }] },
   'a layout below zero': { layout: -1, operations: [put] },
   'one good and one bad': { layout: 1, operations: [put, { ...put, sortKey: 7 }] },
-  'a batch beyond the bound': { layout: 1, operations: Array.from({ length: 2_000 }, () => put) },
+  'a batch beyond the bound': { layout: 1, operations: Array.from({ length: 1_025 }, () => put) },
   'a digest of three bytes': {
     layout: 1,
     operations: [{ do: 'fetch', partition: 1, keys: [Uint8Array.of(1, 2, 3)] }],

@@ -124,16 +124,13 @@ export interface TestRing extends Ring {
   readonly syncers: Syncer[];
 }
 
-const rankings = new Map<string, readonly HostId[]>();
+/** By a layout's list of hosts, and then by partition. */
+const rankings = new WeakMap<readonly HostId[], (readonly HostId[])[]>();
 const ranked = (partition: number, hosts: readonly HostId[]): readonly HostId[] => {
-  const key = `${partition} ${hosts}`;
-  const rank = (host: HostId): Buffer => hash('sha256', `${partition} ${host}`, 'buffer');
-  if (!rankings.has(key))
-    rankings.set(
-      key,
-      hosts.toSorted((a, b) => Buffer.compare(rank(a), rank(b))),
-    );
-  return rankings.get(key);
+  const known = rankings.get(hosts) ?? rankings.set(hosts, []).get(hosts);
+  const rank = (host: HostId): string => hash('sha256', `${partition} ${host}`);
+  known[partition] ??= hosts.toSorted((a, b) => (rank(a) < rank(b) ? -1 : 1));
+  return known[partition];
 };
 
 export const testRing = (

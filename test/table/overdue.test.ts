@@ -1,5 +1,5 @@
 import test from 'ava';
-import { collectLateMs } from '../../agent/table/limits.ts';
+import { collectLateMs, splitLookMs } from '../../agent/table/limits.ts';
 import { steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
 import { until } from '../until.ts';
 import { cluster } from './cluster.ts';
@@ -27,7 +27,7 @@ test('overdue: deleted rows that wait for an absent owner say for whom, and no m
 
 test('overdue: rows that have missed a look are collected soon after a restart, not a whole period later', async (t) => {
   const everyMs = 3 * collectLateMs;
-  const all = await cluster(t, { collectAgeMs: 300, collectEveryMs: everyMs });
+  const all = await cluster(t, { collectAgeMs: 300, collectEveryMs: everyMs, lookMs: splitLookMs });
   const rows = all.hosts[0].tables.rows<string>({ name: 'thing' });
   await rows.put('group', 'row', 'value');
   await rows.delete('group', 'row');
