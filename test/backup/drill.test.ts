@@ -18,12 +18,13 @@ const openRig = async (t) => {
   const rig = await openRestoreRig(t);
   const { cloud, api, a, home, hosts, world, folder } = rig;
   home.target.drillTimeoutMs = 2_000;
-  /** `copies` has each machine whose guest agent was asked, with the word on its root disk. */
+  /** `copies` has each machine whose guest agent was asked, with the word on its root disk. `skippedMs` moves the drills' clock. */
   const guests = {
     hasAgent: true,
     hasLeft: false,
     copies: new Map(),
     beforePing: async () => {},
+    skippedMs: 0,
     freeBytes: 1e12,
     unlisted: [],
   };
@@ -36,7 +37,8 @@ const openRig = async (t) => {
   const paced = [];
   const drillers = [];
   const addDriller = async ({ parts }) => {
-    const { disks, members } = parts;
+    const { disks, members, runtime } = parts;
+    const clock = { ...runtime.clock, monotonicMs: () => runtime.clock.monotonicMs() + guests.skippedMs };
     parts.archives = { ...home.archives, ...parts.archives, pace: async (_, bytes) => paced.push(bytes) };
     parts.disks = {
       ...disks,
@@ -50,6 +52,7 @@ const openRig = async (t) => {
     const served = await startApi((http) => {
       drills = openDrills({
         ...parts,
+        runtime: { ...runtime, clock },
         members: { ...members, list: () => members.list().map((member) => ({ ...member, ...storing() })) },
         servers: { ...parts.servers, walk: () => walk() },
         site: { whyNoBackups() {}, hasLeft: () => guests.hasLeft },
@@ -172,7 +175,9 @@ test('drill: only a host that keeps refusing to ask the guest leaves it unchecke
   await rig.backUp();
   let refusals = 2;
   rig.guests.beforePing = async () => {
-    if (refusals-- > 0) throw new ShoalError('NOT_IMPLEMENTED', 'This agent has no such call');
+    if (refusals-- <= 0) return;
+    rig.guests.skippedMs += 10_000;
+    throw new ShoalError('NOT_IMPLEMENTED', 'This agent has no such call');
   };
   t.is((await rig.drill(id)).result.status, 'passed');
   refusals = Number.POSITIVE_INFINITY;

@@ -7,6 +7,7 @@ import { pendingMsMax } from '../../agent/balancer/status.ts';
 import { excessProcesses } from '../../agent/fabric/balancer/haproxy/project-memory.ts';
 import { usageOf } from '../../agent/table/transaction/usage.ts';
 import { MiB } from '../../proto/units.ts';
+import { exchange } from '../fake/exchange.ts';
 import { startNetworkApi } from '../network/serve.ts';
 import { prng } from '../sim/prng.ts';
 
@@ -25,12 +26,10 @@ const start = async (t, formatLevel?: number) => {
   const { store } = net.service;
   const call = async (line: string, body?: unknown, token = 'member:a') => {
     const [method, path] = line.split(' ');
-    const answer = await fetch(`${net.url}/load-balancer/v2.0/lbaas${path}`, {
-      method,
-      headers: { 'x-auth-token': token, 'content-type': 'application/json' },
-      body: JSON.stringify(body),
-    });
-    return { status: answer.status, body: JSON.parse((await answer.text()) || 'null') };
+    const url = `${net.url}/load-balancer/v2.0/lbaas${path}`;
+    const headers = { 'x-auth-token': token, 'content-type': 'application/json' };
+    const answer = await exchange(url, method, headers, JSON.stringify(body));
+    return { status: answer.status, body: JSON.parse(answer.text || 'null') };
   };
   /** The content of a successful answer. */
   const ok = async (line: string, sent?: unknown, token?: string) => {

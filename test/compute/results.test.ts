@@ -283,7 +283,7 @@ test('results: a failover is in the history, and completes the task that it inte
   own.hypervisor.onStep = () => Promise.reject(new ShoalError('TIMEOUT', 'It is dying'));
   const stopping = await command(api, id, { 'os-stop': null });
   await own.kill();
-  await cloud.fastForwardUntil(
+  await cloud.expireLeasesUntil(
     'the failover',
     async () => (await cloud.records.servers.get('p1', id)).host !== own.id,
   );

@@ -16,14 +16,20 @@ import { compareStamps, type Stamp } from '../../proto/stamp.ts';
 
 const compareKeys = (a: string, b: string): number => Buffer.compare(Buffer.from(a), Buffer.from(b));
 
+const isPrimitive = (value): boolean =>
+  value === null || (typeof value !== 'object' && typeof value !== 'function');
+
 /** `structuredClone` with a fast path for plain data. */
 const clone = (value) => {
-  if (Object(value) !== value) return value;
+  if (isPrimitive(value)) return value;
   if (Array.isArray(value)) return value.map(clone);
   if (value instanceof Uint8Array) return new Uint8Array(value);
   if (Object.getPrototypeOf(value) !== Object.prototype) return structuredClone(value);
   const copy = { ...value };
-  for (const key in copy) copy[key] = clone(copy[key]);
+  for (const key in copy) {
+    const field = copy[key];
+    if (!isPrimitive(field)) copy[key] = clone(field);
+  }
   return copy;
 };
 

@@ -140,7 +140,7 @@ test('maintenance: a server that was deleted or moved on purpose stays away, one
   await untilGone(api, ids[0]);
   await act(ids[1], { 'os-migrateLive': { host: 'c', block_migration: 'auto' } }, 'ACTIVE');
   await b.kill();
-  await cloud.fastForwardUntil(
+  await cloud.expireLeasesUntil(
     'the failover',
     async () => c.hypervisor.disk.get(ids[2])?.power === 'running',
   );

@@ -55,7 +55,7 @@ test('terms: a failover leaves a server that its host has taken into a newer ter
   await lost.kill();
   cloud.setState(lost.id, 'dead');
   await thaw(early);
-  await cloud.fastForwardUntil('a server is offered to another host', async () => offered.length > 0);
+  await cloud.expireLeasesUntil('a server is offered to another host', async () => offered.length > 0);
   t.deepEqual(offered, [late]);
   t.like(await record(early), { host: lost.id, move: undefined });
   t.like(await record(late), { host: lost.id });
