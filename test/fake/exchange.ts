@@ -7,6 +7,7 @@ const connections = new Agent({ keepAlive: true, timeout: 5_000 });
 export interface Exchanged {
   readonly status: number;
   readonly headers: Headers;
+  readonly bytes: Buffer;
   readonly text: string;
 }
 
@@ -16,6 +17,15 @@ const headersOf = (namesAndValues: readonly string[]): Headers => {
     headers.append(namesAndValues[at], namesAndValues[at + 1]);
   return headers;
 };
+
+const exchanged = (status: number, rawHeaders: readonly string[], bytes: Buffer): Exchanged => ({
+  status,
+  headers: headersOf(rawHeaders),
+  bytes,
+  get text() {
+    return bytes.toString();
+  },
+});
 
 export const exchange = async (
   url: string | URL,
@@ -30,20 +40,14 @@ export const exchange = async (
     answer
       .on('data', (piece) => pieces.push(piece))
       .on('error', reject)
-      .on('end', () =>
-        resolve({
-          status: answer.statusCode,
-          headers: headersOf(answer.rawHeaders),
-          text: Buffer.concat(pieces).toString(),
-        }),
-      );
+      .on('end', () => resolve(exchanged(answer.statusCode, answer.rawHeaders, Buffer.concat(pieces))));
   })
     .on('upgrade', (_, socket) => {
       socket.destroy();
-      resolve({ status: 101, headers: new Headers(), text: '' });
+      resolve(exchanged(101, [], Buffer.alloc(0)));
     })
     .on('error', reject)
     // With a string, Node would encode the headers as UTF-8 too.
-    .end(Buffer.from(body));
+    .end(typeof body === 'string' ? Buffer.from(body) : body);
   return promise;
 };

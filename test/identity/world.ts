@@ -12,6 +12,7 @@ import type { Gossip } from '../../agent/peer/port.ts';
 import type { Clock } from '../../agent/runtime/ports.ts';
 import type { Tables } from '../../agent/table/port.ts';
 import type { HostId } from '../../proto/ids.ts';
+import { exchange } from '../fake/exchange.ts';
 import { fakeRuntime } from '../fake/http.ts';
 import { steadyClock } from '../fake/steady-time.ts';
 import { fakeTables } from '../fake/tables.ts';
@@ -159,18 +160,17 @@ export const openWorld = (t: ExecutionContext, inner: Tables = fakeTables()): Wo
       const { url } = await http.start();
       t.teardown(() => http.stop());
       const call: Host['call'] = async (method, path, { token, body, headers = {} } = {}) => {
-        const answer = await fetch(`${url}/identity${path}`, {
+        const answer = await exchange(
+          `${url}/identity${path}`,
           method,
-          redirect: 'manual',
-          headers: {
+          {
             ...(token && { 'X-Auth-Token': token }),
             ...(body !== undefined && { 'Content-Type': 'application/json' }),
             ...headers,
           },
-          ...(body !== undefined && { body: JSON.stringify(body) }),
-        });
-        const text = await answer.text();
-        return { status: answer.status, headers: answer.headers, body: bodyOf(text) };
+          JSON.stringify(body),
+        );
+        return { status: answer.status, headers: answer.headers, body: bodyOf(answer.text) };
       };
       return {
         url,

@@ -19,6 +19,7 @@ import type { KeyValue } from '../../../agent/store/key-value.ts';
 import { memoryKeyValue } from '../../../agent/store/memory-key-value.ts';
 import type { Tables } from '../../../agent/table/port.ts';
 import { fakeContent } from '../../fake/content.ts';
+import { exchange } from '../../fake/exchange.ts';
 import { fakePrincipal, fakeRuntime, fakeSignIn, startApi } from '../../fake/http.ts';
 import { fixedKeyring } from '../../fake/keyring.ts';
 import { fakeTables } from '../../fake/tables.ts';
@@ -139,18 +140,18 @@ export const serveS3 = async (
   });
   const call = async (method: string, path: string, asked: S3Call = {}): Promise<S3Answer> => {
     const isDeletion = method === 'POST' && path.endsWith('?delete');
-    const answer = await fetch(`${url}${path}`, {
+    const answer = await exchange(
+      `${url}${path}`,
       method,
-      redirect: 'manual',
-      headers: {
+      {
         ...(asked.token === null ? {} : { 'x-test-token': asked.token ?? 'member:p1' }),
         // As all SDKs do.
         ...(isDeletion && { 'content-md5': md5(asked.body ?? '') }),
         ...asked.headers,
       },
-      body: typeof asked.body === 'string' ? Buffer.from(asked.body) : asked.body,
-    });
-    const bytes = Buffer.from(await answer.arrayBuffer());
+      asked.body,
+    );
+    const { bytes } = answer;
     const isXml =
       answer.headers.get('content-type') === 'application/xml' && String(bytes).startsWith('<?xml');
     return {
