@@ -9,16 +9,15 @@ import { answerMs, deliver } from '../../agent/cluster/syslog/deliver.ts';
 import { openForwarder } from '../../agent/cluster/syslog/forwarder.ts';
 import { framesOf, messageBytesMax } from '../../agent/cluster/syslog/frames.ts';
 import { SyslogSettings } from '../../agent/cluster/syslog/settings.ts';
-import { issueCertificate } from '../../agent/http/tls/cluster-certificate.ts';
 import { encodeCursor } from '../../agent/journal/cursor.ts';
 import { readAfter } from '../../agent/journal/merge.ts';
 import { ShoalError } from '../../proto/error.ts';
 import { fakeRuntime } from '../fake/http.ts';
 import { fakeCluster } from '../fake/members.ts';
 import { fakeTables } from '../fake/tables.ts';
+import { loopbackCertificate as own } from '../http/loopback-certificate.ts';
 
 const { signal } = new AbortController();
-const own = await issueCertificate({ secret: 'c2VjcmV0', names: ['127.0.0.1'] }, Date.now());
 const recordOf = (host, sequence, more = {}) => ({
   atMs: sequence,
   host,

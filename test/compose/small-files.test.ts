@@ -22,11 +22,11 @@ import { createCluster, readClusterFile } from '../../agent/peer/cluster-file.ts
 import { openHostKey } from '../../agent/peer/host-key.ts';
 import { readRoster } from '../../agent/peer/roster/roster-file.ts';
 import { flips } from '../base/flips.ts';
+import { loopbackCertificate, loopbackSubject } from '../http/loopback-certificate.ts';
 import { recordingRuntime, tempDirectory } from '../peer/cluster.ts';
 
 const { runtime } = recordingRuntime();
 const log = { warn() {}, error() {} };
-const subject = { secret: 's'.repeat(43), names: ['cloud.example'] };
 const found = (directory) => createCluster({ runtime }, { directory, name: 'reef', hostName: 'one' });
 
 /** Each writes its file, and returns what reads it. */
@@ -61,15 +61,19 @@ const files = {
     return async () => Object.entries((await openState(log, directory)).state.plugs)[0];
   },
   async 'tls.json'(directory) {
-    await writeCertificate(directory, await issueCertificate(subject, 0));
+    await writeCertificate(directory, loopbackCertificate);
     return () => readCertificate(directory);
   },
   async 'acme.pem'(directory) {
-    const { cert, key } = await issueCertificate({ ...subject, names: ['public.example'] }, 0);
+    await writeCertificate(directory, loopbackCertificate);
+    const { cert, key } = await issueCertificate(
+      { ...loopbackSubject, names: ['public.example'] },
+      Date.now(),
+    );
     writeFileSync(join(directory, 'acme.pem'), withChecksum(`${cert}\n${key}`));
     return async () => {
       const certificates = await openCertificates(
-        { clock: { wallMs: () => 0 }, settings: () => subject },
+        { clock: { wallMs: Date.now }, settings: () => loopbackSubject },
         directory,
       );
       await certificates.refresh();

@@ -12,19 +12,17 @@ import { type CertificateSettings, openCertificates } from '../../agent/http/tls
 import { issueCertificate, writeCertificate } from '../../agent/http/tls/cluster-certificate.ts';
 import { dayMs } from '../../proto/units.ts';
 import { startApi } from '../fake/http.ts';
-
-const subject = { secret: 'AAAA', names: ['127.0.0.1', 'host.test'] };
-/** Issuing starts a process, so most tests begin with this one on disk. */
-const stored = await issueCertificate(subject, Date.now());
+import { loopbackCertificate, loopbackSubject } from './loopback-certificate.ts';
 
 const open = async (t, { isFirstStart = false } = {}) => {
   t.timeout(300_000);
   const directory = await mkdtemp(join(tmpdir(), 'shoal-tls-'));
-  if (!isFirstStart) await writeCertificate(directory, stored);
+  // Issuing starts a process, so most tests begin with a certificate on disk.
+  if (!isFirstStart) await writeCertificate(directory, loopbackCertificate);
   const state = {
     nowMs: Date.now(),
     allowHttp: true,
-    settings: subject as CertificateSettings,
+    settings: loopbackSubject as CertificateSettings,
   };
   const reopen = () =>
     openCertificates({ clock: { wallMs: () => state.nowMs }, settings: () => state.settings }, directory);

@@ -6,8 +6,8 @@ import { changeOf, messageOf } from '../../../agent/cluster/alerts/message.ts';
 import { postAlert } from '../../../agent/cluster/alerts/webhook.ts';
 import { webhookBody } from '../../../agent/cluster/alerts/webhook-formats.ts';
 import { findKey, hideSecrets, planChange } from '../../../agent/cluster/settings/setting-key.ts';
-import { issueCertificate } from '../../../agent/http/tls/cluster-certificate.ts';
 import { finding, hostSubject } from '../../../proto/finding.ts';
+import { loopbackCertificate } from '../../http/loopback-certificate.ts';
 import { startMailServer, startReceiver } from './receivers.ts';
 
 const name = 'é\r\nBcc: x@example.org\r\n.\r\n<!channel> @all [a](b) "';
@@ -20,10 +20,7 @@ const message = messageOf(
 const login = { user: 'shoal', password: 'right' };
 
 test('mail: STARTTLS and TLS log in only to a server that the CA vouches for', async (t) => {
-  const { ca, cert, key } = await issueCertificate(
-    { secret: 'A'.repeat(43), names: ['127.0.0.1'] },
-    Date.now(),
-  );
+  const { ca, cert, key } = loopbackCertificate;
   for (const security of ['starttls', 'tls']) {
     const smtp = await startMailServer(t, { cert, key, secure: security === 'tls' });
     const mail = { ...smtp.settings, ...login, security };

@@ -1,4 +1,4 @@
-/** Debian's slapd with a configuration, data and certificate of its own in a temporary directory. */
+/** Debian's slapd with a configuration and data of its own in a temporary directory. */
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
@@ -50,6 +50,21 @@ export const makeCertificate = async (folder: string) => {
   return { caFile, keyFile, ca: await readFile(caFile, 'utf8') };
 };
 
+let firstCertificate: Promise<{ ca: string; key: string }> | undefined;
+
+/** All servers of a process have the same one. */
+const writeSharedCertificate = async (folder: string) => {
+  firstCertificate ??= makeCertificate(folder).then(async ({ ca, keyFile }) => ({
+    ca,
+    key: await readFile(keyFile, 'utf8'),
+  }));
+  const { ca, key } = await firstCertificate;
+  const [caFile, keyFile] = [join(folder, 'ca.pem'), join(folder, 'key.pem')];
+  await writeFile(caFile, ca);
+  await writeFile(keyFile, key);
+  return { caFile, keyFile, ca };
+};
+
 export const change = (operation: 'add' | 'delete' | 'replace', type: string, ...values) =>
   new Change({ operation, modification: new Attribute({ type, values }) });
 
@@ -63,7 +78,7 @@ export const startSlapd = async (
   const folder = await mkdtemp(join(tmpdir(), 'shoal-slapd-'));
   const port = await takePorts(2);
   const [url, tlsUrl] = [`ldap://127.0.0.1:${port}`, `ldaps://127.0.0.1:${port + 1}`];
-  const { ca, caFile, keyFile } = await makeCertificate(folder);
+  const { ca, caFile, keyFile } = await writeSharedCertificate(folder);
   const [config, data] = [join(folder, 'slapd.conf'), join(folder, 'data.ldif')];
   await writeFile(
     config,
