@@ -87,7 +87,7 @@ test('glance-direct: staged bytes become the image, and are stored once', async 
     os_hash_value: sha512,
     task: { status: 'success' },
   });
-  t.deepEqual(await download(id), data);
+  t.true(data.equals(await download(id)));
   await until('the staged copy is released', () =>
     [...content.users.values()].every((users) => users.size === 1),
   );
@@ -107,7 +107,7 @@ test('staging in parts: each must follow the last, and the import needs them all
   t.is((await show(id)).os_glance_staged_bytes, '99000/100000');
   t.is(await stage(id, data.subarray(99_000), 'bytes 99000-99999/100000'), 204);
   t.like(await run(id, { method: { ...direct.method, os_hash_value: sha512 } }), { status: 'active' });
-  t.deepEqual(await download(id), data);
+  t.true(data.equals(await download(id)));
 });
 
 test('an import of unsafe or wrong bytes fails, says why, and keeps nothing', async (t) => {
@@ -209,7 +209,7 @@ test('stores: an image is imported to several, copied to more, and removed from 
   t.is((await call('DELETE', `/v2/stores/a/${id}`)).status, 204);
   t.deepEqual(await readdir(a.folder), []);
   t.is((await call('DELETE', `/v2/stores/b/${id}`)).status, 403);
-  t.deepEqual(await download(id), data);
+  t.true(data.equals(await download(id)));
 
   const file = join(b.folder, (await readdir(b.folder))[0]);
   await writeFile(file, data.toReversed());
@@ -307,7 +307,7 @@ test('an object becomes an image without a copy, and the image outlives it', asy
 
   content.write = write;
   for (const name of ['a%20disk', 'part/1', 'part/2']) await putObject(`c/${name}`, 'replaced');
-  for (const one of [...ids, id]) t.deepEqual(await download(one), data);
+  for (const one of [...ids, id]) t.true(data.equals(await download(one)));
 });
 
 test('an encrypted object is copied', async (t) => {

@@ -122,12 +122,12 @@ test('bulk upload: what is no archive, or one that nobody may put here, creates 
 
 test('bulk upload: a bzip2 that swells without end is cut off', async (t) => {
   const { call } = await serveObjects(t);
-  // As many zeros as fit in one block.
-  const { stdout } = await run('sh', ['-c', 'head -c 45000000 /dev/zero | bzip2 -9'], {
-    encoding: 'buffer',
-    maxBuffer: MiB,
-  });
-  const answer = await call('PUT', '/c?extract-archive=tar.bz2', { body: stdout, headers: json });
+  // As many zeros as fit in one block: `head -c 45000000 /dev/zero | bzip2 -9`.
+  const body = Buffer.from(
+    '425a6839314159265359c901b6c80158ab4020c00010000008200030cc0529a65248526c5492149e2ee48a70a12192036d90',
+    'hex',
+  );
+  const answer = await call('PUT', '/c?extract-archive=tar.bz2', { body, headers: json });
   t.like(await answer.json(), {
     'Response Status': '400 Bad Request',
     'Response Body': 'Invalid Tar File: not bzip2, or too large a block',
