@@ -38,8 +38,8 @@ import { exchange } from '../fake/exchange.ts';
 import { fakeAuthenticate, fakeRuntime } from '../fake/http.ts';
 import { type FakeHypervisor, fakeHypervisor } from '../fake/hypervisor.ts';
 import { idle, untilSettled } from '../fake/idle.ts';
+import { sharedRouter } from '../fake/shared-router.ts';
 import { fakeTables } from '../fake/tables.ts';
-import { sharedRouter } from './shared-router.ts';
 
 const startApi = sharedRouter();
 

@@ -7,11 +7,11 @@ import { backups, snapshots, volumes } from '../../agent/volume/model/collection
 import { jobs } from '../../agent/volume/model/jobs.ts';
 import { openStore } from '../../agent/volume/model/store.ts';
 import { openVolumes, type VolumeService } from '../../agent/volume/open-volumes.ts';
-import { sharedRouter } from '../compute/shared-router.ts';
 import { fakeDisks } from '../fake/disks.ts';
 import { exchange } from '../fake/exchange.ts';
 import { fakeRuntime } from '../fake/http.ts';
 import { untilSettled } from '../fake/idle.ts';
+import { sharedRouter } from '../fake/shared-router.ts';
 import { fakeTables } from '../fake/tables.ts';
 import { serveImages } from '../image/serve.ts';
 import { hostId } from '../membership/fake-network.ts';

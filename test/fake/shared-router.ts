@@ -1,14 +1,15 @@
 /**
  * `startApi` for a rig whose hosts all serve the same routes. Compiling a thousand paths costs more than most tests, so
  * the hosts share one router. Each has its own socket, and a request runs the handlers of the host that accepted it.
+ * The limits on requests count over all hosts, and the router's deadlines never pass: test those with `startApi` of `http.ts`.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { httpServer } from '../../agent/http/http-server.ts';
 import type { Http } from '../../agent/http/port.ts';
 import { openHttp } from '../../agent/http/server.ts';
 import { refuseInJson } from '../../agent/http/shape.ts';
-import { fakeAuthenticate, fakeRuntime } from '../fake/http.ts';
-import { steadyClock, steadyTimers } from '../fake/steady-time.ts';
+import { fakeAuthenticate, fakeRuntime } from './http.ts';
+import { steadyClock, steadyTimers } from './steady-time.ts';
 
 const currentHost = new AsyncLocalStorage();
 
