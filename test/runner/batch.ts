@@ -44,6 +44,15 @@ export const hasFailed = ({ tests }: Pick<FileResult, 'tests'>): boolean =>
 
 /** See agent/http/check-answer.ts. */
 const checkAnswersOption = `--import=data:text/javascript,${encodeURIComponent('globalThis[Symbol.for("shoal.checkAnswers")]=true')}`;
+/** Other workers keep the cores busy, so a worker trades memory and pauses for less CPU time. */
+const heapFlags = [
+  '--single-threaded-gc',
+  '--min-semi-space-size=32',
+  '--max-semi-space-size=32',
+  '--initial-old-space-size=512',
+  '--external-memory-accounted-in-global-limit',
+  '--no-flush-bytecode',
+];
 const tmpfsMagic = 0x01021994;
 
 const environmentOf = (env: NodeJS.ProcessEnv): NodeJS.ProcessEnv => ({
@@ -73,7 +82,7 @@ const startWorker = (files: readonly string[], options: BatchOptions) => {
   const [program, ...words] = [
     ...launcher,
     '--disable-warning=ExperimentalWarning',
-    '--no-parallel-scavenge',
+    ...heapFlags,
     `--import=${import.meta.resolve('../../cli/erased.js')}`,
     `--import=${import.meta.resolve('../../cli/bundled.js')}`,
     join(import.meta.dirname, 'worker.ts'),
