@@ -5,7 +5,7 @@ import { sitesScenario } from '../scenario/sites.ts';
 import { runSeed } from '../scenario.ts';
 
 test.serial('simulator: a cloud of whole agents keeps the laws', async (t) => {
-  const { violation, operations, faults } = await runSeed(cloudScenario({ busyMs: 20_000 }), 1);
+  const { violation, operations, faults } = await runSeed(cloudScenario({ busyMs: 20_000 }), 3);
   t.is(violation, undefined);
   t.true(operations > 0 && faults.size > 0);
 });
