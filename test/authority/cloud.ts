@@ -110,7 +110,6 @@ export const startCloud = async () => {
   const named = { name: 'admin', domain: { id: 'default' } };
   const admin = await logIn('password', { user: { ...named, password } }, { project: named });
   const stop = async () => {
-    connections.destroy();
     await agent.stop();
     await rm(data, { recursive: true });
   };

@@ -323,7 +323,7 @@ const makersOf = ({ must, admin }, owner, mark, fill) => {
     },
     token: async () => {
       const auth = { identity: { methods: ['token'], token: { id: owner.token } } };
-      return (await owner.send('POST', `${identity}/auth/tokens`, { auth })).headers['x-subject-token'];
+      return (await owner.send('POST', `${identity}/auth/tokens`, { auth })).headers.get('x-subject-token');
     },
   };
 };
