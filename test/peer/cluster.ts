@@ -97,14 +97,14 @@ export const startHost = async (
   if (!cluster) throw new Error('no cluster file');
   // Others start from it, so it is where it was before after a restart.
   const discovery = more.discovery && (await takeDiscovery());
-  const open = (now: Partial<PeerSettings> = {}): Promise<Peer> =>
+  const open = (now: Partial<PeerSettings> = {}, [peerPort, bulkPort] = [0, 0]): Promise<Peer> =>
     openPeer(
       { runtime },
       {
         directory,
         cluster,
-        listen: ['/ip4/127.0.0.1/tcp/0'],
-        bulk: { host: '127.0.0.1', port: 0 },
+        listen: [`/ip4/127.0.0.1/tcp/${peerPort}`],
+        bulk: { host: '127.0.0.1', port: bulkPort },
         ...more,
         ...(discovery ? { discovery } : {}),
         ...now,
@@ -117,7 +117,9 @@ export const startHost = async (
     peer: await open(),
     async restart(now) {
       await host.peer.stop();
-      host.peer = await open(now);
+      // The kernel could choose the old ports again.
+      const port = await takePorts(2);
+      host.peer = await open(now, [port, port + 1]);
     },
   };
   t.teardown(() => host.peer.stop());
