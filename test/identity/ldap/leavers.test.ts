@@ -384,11 +384,7 @@ test('passes: wherever a host dies, the next pass ends with what the directory t
     if (['change', 'put', 'delete'].includes(verb) && writesLeft-- <= 0)
       throw new ShoalError('QUORUM_MISSED', 'dead');
   });
-  const company = await openSyncedCompany(t, ['ann'], { divers: [] }, tables);
-  const { slapd, configure, pass, members, users } = company;
-  // Each round adds two users, and every page is a request.
-  await configure({ page_size: 100 });
-  await pass();
+  const { slapd, pass, members, users } = await openSyncedCompany(t, ['ann'], { divers: [] }, tables);
   for (let writes = 1, hasDied = true; hasDied; writes++) {
     const [first, second] = [`first${writes}`, `second${writes}`];
     await slapd.root.modify(teamDnOf('divers'), ann('add'));
