@@ -23,7 +23,7 @@ export interface PulseWorld {
   readonly self: HostId;
   readonly keeper: Pick<
     ReturnType<typeof layoutKeeper>,
-    'history' | 'isLost' | 'votesFrom' | 'knowsSynced' | 'retire'
+    'history' | 'isLost' | 'votesFrom' | 'acknowledge' | 'knowsSynced' | 'retire'
   >;
   readonly spread: Pick<
     ReturnType<typeof layoutSpread>,
@@ -97,6 +97,8 @@ export const pulse = (world: PulseWorld, settings: { readonly tickMs: number }) 
     const periodMs = keeper.history.live.length === 1 ? newsQuietPeriodMs : newsPeriodMs;
     try {
       if (!newest()) await world.found();
+      if ((keeper.history.progress.ack[world.self] ?? 0) < (newest()?.version ?? 0))
+        keeper.acknowledge().catch(report('layout progress not stored'));
       if (keeper.isLost) await spread.bootstrap();
       // With nobody to hear it this would only put off the moment when somebody is.
       else if (now - comparedAtMs >= periodMs && world.isHeard()) {

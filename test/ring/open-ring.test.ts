@@ -9,6 +9,7 @@ import type { Syncer } from '../../agent/ring/port.ts';
 import type { RingSettings } from '../../agent/ring/settings.ts';
 import type { KeyValue } from '../../agent/store/key-value.ts';
 import { memoryKeyValue } from '../../agent/store/memory-key-value.ts';
+import { ShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
 import type { Layout, LayoutTale } from '../../proto/message/layout.ts';
 import { fakeSigner } from '../fake/signer.ts';
@@ -105,6 +106,15 @@ const town = (formats = fixedFormats(3)) => {
       node.ring.stop();
       node.members.stop();
       network.kill(node.self);
+    },
+    /** The disk is full for one transaction. */
+    failNextWrite(host: HostId): void {
+      const disk = disks.get(host);
+      const { transact } = disk;
+      disk.transact = async () => {
+        disk.transact = transact;
+        throw new ShoalError('DISK_FULL', 'the disk is full');
+      };
     },
     loseDisk: (host: HostId): void => void disks.delete(host),
     logged: (message: string) => network.lines.filter((line) => line.message === message),
@@ -832,6 +842,19 @@ test('ring: partitions that were asked for are placed in steps, and a restart an
   await a.ring.force(c.self);
   await settled('two hosts', [a, again]);
   t.like(again.ring.describe(), { partitionBits: 7, partitionsPlaced: 128 });
+});
+
+test('ring: a single host settles a version although its disk was full when it had to acknowledge it', async (t) => {
+  using house = town(fixedFormats(4));
+  const node = await house.start(0, { settings: { growthSteps: 1 } });
+  await settled('founded', [node]);
+  const unwatch = node.ring.onChange(() => {
+    unwatch();
+    house.failNextWrite(node.self);
+  });
+  await node.ring.setPartitions(128, 'ada');
+  await until('the first version has retired', () => node.ring.oldest === 2);
+  t.like(house.logged('layout not agreed'), [{ fields: { error: 'the disk is full' } }]);
 });
 
 test('ring: a large cluster settles by the totals of its voters, with a host that leaves and without gossip of progress', async (t) => {

@@ -125,7 +125,8 @@ for (const [title, expected, { keeper, ...more }] of [
     const idle = { look: () => false };
     const world = {
       runtime: fakeRuntime(),
-      keeper: { history: { live: [newest], progress }, votesFrom: 3, ...keeper },
+      keeper: { history: { live: [newest], progress }, votesFrom: 3, acknowledge: async () => {}, ...keeper },
+      report: () => t.fail,
       spread: { ...idle, compare() {}, repeat: () => news++, bootstrap: () => bootstraps++ },
       settle: idle,
       recall: idle,

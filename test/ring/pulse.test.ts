@@ -15,7 +15,7 @@ const sentWhileSettling = async (size, inLayout = size) => {
     hosts.slice(0, inLayout).map((host) => memberOf(host)),
     'joined',
   );
-  const history = { live: [first, newest], progress: { ack: {}, sync: {}, syncAck: {} } };
+  const history = { live: [first, newest], progress: { ack: { [hosts[0]]: 2 }, sync: {}, syncAck: {} } };
   const sent = { published: 0, fetched: 0 };
   let [nowMs, next] = [0, undefined];
   const after = (delayMs, work) => {
