@@ -73,7 +73,9 @@ export const beginRebuild = (
       return [disk];
     if (disk.role === 'rescue') return [detaching(disk)];
     const origin = disk.role === 'root' ? root : ({ kind: 'blank' } as const);
-    return [{ ...disk, id: newId(disk), origin, state: 'attaching' }, detaching(disk)];
+    const next: ServerDisk = { ...disk, id: newId(disk), origin, state: 'attaching' };
+    // A failed rebuild's disk may not exist. A rewind goes back to the disk right after the new one.
+    return disk.state === 'attaching' ? [detaching(disk), next] : [next, detaching(disk)];
   };
   const wanted = server.vmState === 'stopped' ? 'stopped' : 'running';
   return {
