@@ -266,11 +266,35 @@ test('a rewind that fails before the first disk changes nothing, and one that fa
   await reaches(id, 'ERROR');
   t.regex((await showServer(api, id)).fault.message, /stopped halfway/);
   t.is(await nova.act(id, { reboot: { type: 'HARD' } }), 409);
+  await t.throwsAsync(rig.a.rewind.captures.captureServer(id, 'run'), { code: 'CONFLICT' });
   reverts.gate.before = async () => {};
   t.is((await ok('POST', `${path}/rewind`, { to: undoPointId })).undoPointId, null);
   await reaches(id, 'ACTIVE');
   t.deepEqual(await readAll(id), ['new', 'new']);
 });
+
+for (const failures of [1, 2])
+  test(`after ${failures} failed rebuilds a backup does not wait for the server, and a rewind brings it back`, async (t) => {
+    const { gate, through } = gated('create');
+    const rig = await openRig(t, { through });
+    const { a, cloud, ok, nova, writeAll, readAll, take, reaches } = rig;
+    const { id, path } = await rig.newServer();
+    await writeAll(id, 'old');
+    const point = await take(path);
+    await writeAll(id, 'new');
+    gate.before = () => Promise.reject(new ShoalError('CONFLICT', 'No'));
+    for (let count = 0; count < failures; count++) {
+      t.is(await nova.act(id, { rebuild: { imageRef: cloud.image.id } }), 202);
+      await reaches(id, 'ERROR');
+    }
+    await t.throwsAsync(a.rewind.captures.captureServer(id, 'run'), { code: 'CONFLICT', message: /halfway/ });
+
+    gate.before = async () => {};
+    await ok('POST', `${path}/rewind`, { to: point.id });
+    await reaches(id, 'ACTIVE');
+    t.deepEqual(await readAll(id), ['old', 'old']);
+    await take(path);
+  });
 
 test('a point during which the server was rewound is given up', async (t) => {
   const { gate, through } = gated('points');

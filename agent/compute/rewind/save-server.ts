@@ -90,7 +90,14 @@ export const coverServer = async (
   const { id, projectId, host, wanted } = server;
   const changing = (): ShoalError =>
     new ShoalError('BUSY', `Cannot take a point of server ${id} while its disks are being changed`);
-  if (!isUndo && isReplacingDisks(server)) throw changing();
+  if (!isUndo && isReplacingDisks(server)) {
+    if (server.vmState !== 'error' || server.taskState) throw changing();
+    // Not BUSY: this lasts until its owner acts, and a backup would wait for it.
+    throw new ShoalError(
+      'CONFLICT',
+      `Cannot take a point of server ${id}: it is in ERROR, and a change of its disks has stopped halfway`,
+    );
+  }
   // A restored server that still waits for a host has no writer.
   if (host && host !== backupHost && wanted !== 'stopped' && !parts.members.isReachable(host as HostId))
     throw new ShoalError('UNREACHABLE', `Cannot take a point of server ${id}: its host is down`);
