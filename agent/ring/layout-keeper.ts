@@ -211,7 +211,7 @@ export const layoutKeeper = (world: KeeperWorld) => {
       const held = history.live.find(({ version }) => version === layout.version);
       return held !== undefined && digestOf(held) === digestOf(layout);
     },
-    /** Every change ends with this. It is due by itself only if the disk failed then. */
+    /** Repeats the acknowledgement that ends each change, in case its write has failed. */
     acknowledge: (): Promise<void> => changes.run(acknowledge),
     /** It holds its share. No news where a newer version has come meanwhile. */
     synced: (version: number): Promise<void> =>

@@ -274,7 +274,7 @@ test('a rewind that fails before the first disk changes nothing, and one that fa
 });
 
 for (const failures of [1, 2])
-  test(`after ${failures} failed rebuilds a backup does not wait for the server, and a rewind brings it back`, async (t) => {
+  test(`after ${failures} failed rebuilds a capture is refused for good, and a rewind brings the server back`, async (t) => {
     const { gate, through } = gated('create');
     const rig = await openRig(t, { through });
     const { a, cloud, ok, nova, writeAll, readAll, take, reaches } = rig;

@@ -74,7 +74,7 @@ export const beginRebuild = (
     if (disk.role === 'rescue') return [detaching(disk)];
     const origin = disk.role === 'root' ? root : ({ kind: 'blank' } as const);
     const next: ServerDisk = { ...disk, id: newId(disk), origin, state: 'attaching' };
-    // A failed rebuild's disk may not exist. A rewind goes back to the disk right after the new one.
+    // An attaching disk is left from a failed rebuild. It goes first, because a rewind returns to the disk after the new one.
     return disk.state === 'attaching' ? [detaching(disk), next] : [next, detaching(disk)];
   };
   const wanted = server.vmState === 'stopped' ? 'stopped' : 'running';
