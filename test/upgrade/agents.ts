@@ -56,8 +56,10 @@ export const startAgents = async (t, tree, count) => {
   const { token } = await login(first, { name: 'admin', password: auth.password });
   const invite = async () =>
     (await call(first, token, 'POST', '/cluster/v1/invites', { expiresInSeconds: 600 })).invite.token;
+  // Up to 0.10.0, a write can fail if a joining host changes the layout at that moment.
+  const invites = await Array.fromAsync(others, invite);
   for (const host of others) {
-    await host.enter(tree, 'join', await invite());
+    await host.enter(tree, 'join', invites.shift());
     await host.start(tree);
   }
   await waitFor('the layout has settled', async () => {
