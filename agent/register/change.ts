@@ -50,6 +50,8 @@ export interface RegisterAccess {
   readonly name: string;
   /** Asked again for each attempt: the layout may have moved on. */
   sets(): readonly QuorumSet[];
+  /** Called with the cause when an attempt of a change misses its quorum. True: the sets have moved on, so try again. */
+  catchUp?(cause: unknown): Promise<boolean>;
   /** Ends the waiting. A change may then still happen. */
   readonly signal?: AbortSignal;
 }
@@ -101,9 +103,9 @@ export const changeRegister = async (world: RegisterWorld, options: ChangeOption
     if (step.kind === 'chosen') return step;
     if (step.kind === 'refused') throw step.thrown;
     if (step.kind === 'unknown') throw missed(name, 'it changed too often since the first attempt');
-    if (step.kind === 'missed') throw missed(name, 'too few of its replicas answered', cause);
+    if (step.kind === 'conflict') above = step.ballot;
+    else if (!(await options.catchUp?.(cause))) throw missed(name, 'too few of its replicas answered', cause);
     promised = null;
-    above = step.ballot;
     if (step.base) earlier.push(step.base);
     const roundMs = world.clock.monotonicMs() - startMs;
     const baseMs = Math.max(backoffBaseMs, roundMs);

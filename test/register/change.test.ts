@@ -186,3 +186,23 @@ test('change: a caller that goes away gets its own reason', async (t) => {
   stop.abort(new Error('gone away'));
   await t.throwsAsync(call, { message: 'gone away' });
 });
+
+test('change: one that is refused after a missed quorum leaves nothing that can still win', async (t) => {
+  let isAway = (to, kind) => kind === 'accept' && to !== 'a';
+  const { world, access } = cluster('abc', (to, { kind }) => {
+    if (isAway(to, kind)) throw new Error('away');
+  });
+  let hasCaughtUp = false;
+  const catchUp = async () => {
+    isAway = (to) => to === 'a';
+    hasCaughtUp = true;
+    return true;
+  };
+  const next = (current) => {
+    if (hasCaughtUp) throw new Error('refused');
+    return add(current);
+  };
+  await t.throwsAsync(changeRegister(world('p'), { ...access, catchUp, next }), { message: 'refused' });
+  isAway = (to) => to === 'c';
+  t.is((await readRegister(world('z'), access)).value, null);
+});

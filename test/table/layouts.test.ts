@@ -1,4 +1,5 @@
 import test from 'ava';
+import { ShoalError } from '../../proto/error.ts';
 import { steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
 import { cluster, hostId, until } from './cluster.ts';
 import { layouts, testRing } from './network.ts';
@@ -178,4 +179,32 @@ test('layouts: a new owner rescues the rows of the one old owner that is left', 
   await kill(left, { noticed: true });
   layouts.set([newest]);
   t.deepEqual(await fresh.tables.rows(schema).get('p', 'row'), { size: 1 });
+});
+
+/** Makes a change while the other owners learn of a new layout between its two phases. */
+const changeAcrossLayouts = async (t, learnsAfterMs) => {
+  const all = await cluster(t, { compareEveryMs: 60_000 });
+  const registers = all.hosts.map(({ tables }) => tables.registers({ name: 'register' }));
+  const next = () => all.layouts.set([{ version: 2, hosts: ids(0, 1, 2) }]);
+  // The caller then runs the change itself.
+  for (const id of ids(1, 2)) all.hosts[0].members.set(id, 'dead');
+  let hasMoved = false;
+  all.net.onRequest = (_to, { layout, operations = [] }) => {
+    if (!hasMoved && operations.some(({ request }) => request?.kind === 'accept')) {
+      hasMoved = true;
+      if (learnsAfterMs === 0) next();
+      else t.teardown(steadyTimers.after(learnsAfterMs, next));
+    }
+    if (hasMoved && layout === 1) throw new ShoalError('STALE_LAYOUT', 'It is over');
+  };
+  await registers[0].change('p', 'r', (row) => ({ size: (row?.size ?? 0) + 1 }));
+  return registers[1].get('p', 'r');
+};
+
+test('layouts: a change that a new layout interrupts is applied once', async (t) => {
+  for (const learnsAfterMs of [0, 500]) t.deepEqual(await changeAcrossLayouts(t, learnsAfterMs), { size: 1 });
+});
+
+test('layouts: if the new layout does not arrive, the outcome of that change is unknown', async (t) => {
+  await t.throwsAsync(changeAcrossLayouts(t, 60_000), { code: 'QUORUM_MISSED' });
 });

@@ -39,7 +39,7 @@ export const withView = async <T>(
 };
 
 /** Resolves when the ring changes, or after a while. The ring fetches a newer layout by itself. */
-const nextLayout = (world: {
+export const nextLayout = (world: {
   readonly ring: Pick<Ring, 'onChange'>;
   readonly timers: Pick<Timers, 'after'>;
 }): Promise<void> =>

@@ -4,7 +4,7 @@
  * one takes a single round trip.
  */
 
-import { ShoalError } from '../../../proto/error.ts';
+import { hasCode, ShoalError } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import { boundedMap } from '../../base/bounded-map.ts';
 import { compareBytes } from '../../base/bytes.ts';
@@ -20,7 +20,7 @@ import { promisesKeptMax } from '../limits.ts';
 import type { Leaders } from '../quorum/leaders.ts';
 import type { Outbox } from '../quorum/outbox.ts';
 import type { Poller } from '../quorum/poll.ts';
-import { type View, type ViewRing, viewOf, withView } from '../quorum/view.ts';
+import { nextLayout, type View, type ViewRing, viewOf, withView } from '../quorum/view.ts';
 import { digest, encodeSortKey, type FindPlace, type Place, rowText } from '../storage/keys.ts';
 import { changeIdOf } from '../storage/row.ts';
 import { impatientAsk } from './impatient-ask.ts';
@@ -129,6 +129,12 @@ export const rowRegisters = (world: RowRegistersWorld): RowRegisters => {
         sets: () => {
           view = viewOf(world.ring, place);
           return view.sets;
+        },
+        // After an accept, `withAccess` cannot start over: only the same call knows what it has sent.
+        async catchUp(cause: unknown): Promise<boolean> {
+          if (!acceptSent || !hasCode(cause, 'STALE_LAYOUT')) return false;
+          if (world.ring.newest === view.layout) await nextLayout(world);
+          return world.ring.newest !== view.layout;
         },
       },
     };
