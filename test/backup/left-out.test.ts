@@ -3,6 +3,9 @@ import test from 'ava';
 import { leftOutRows, noteLeftOut } from '../../agent/backup/records/left-out.ts';
 import { selectRows } from '../../agent/backup/records/select-rows.ts';
 import { noteText } from '../../agent/backup/restore/empty/report-text.ts';
+import { ageNotes } from '../../agent/backup/restore/source/losses.ts';
+import { warningsMax } from '../../agent/backup/run/commit-backup.ts';
+import { describeResource } from '../../agent/backup/run/units.ts';
 import { fakeRuntime } from '../fake/http.ts';
 import { fakeTables } from '../fake/tables.ts';
 import { signal } from './archive/rig.ts';
@@ -43,4 +46,17 @@ test("a backup names users' restore points, open uploads and forks, but nothing 
     'restore points of web (s1): No backup has them.',
   ]);
   t.deepEqual(draft.tableNames(), ['server']);
+});
+
+test('a restore calls an old record missed only if the backup may have missed it', (t) => {
+  const items = [
+    { kind: 'volume', atMs: 0, volume: { id: 'id-1' } },
+    { kind: 'server', atMs: 0, server: { record: { id: 'id-1' } } },
+  ];
+  for (const item of items) {
+    const missed = (id) => describeResource({ kind: item.kind, id, name: 'idle', projectId: 'p' });
+    const noteCount = (warnings) => ageNotes({ manifest: { startedAtMs: 60_000, warnings } }, item).length;
+    const cutShort = Array(warningsMax).fill(missed('id-2'));
+    t.deepEqual([[], [missed('id-2')], [missed('id-1')], cutShort].map(noteCount), [0, 0, 1, 1]);
+  }
 });

@@ -1,6 +1,7 @@
 /** What restores say about things that a backup lacks, or that its target has lost. */
 import type { RestoreNote } from '../../../../proto/restore.ts';
 import type { DisksItem } from '../../items.ts';
+import { warningsMax } from '../../run/commit-backup.ts';
 import { describeResource } from '../../run/units.ts';
 import { bucketKey } from './saved-bucket.ts';
 import type { Entry, Source } from './source.ts';
@@ -39,11 +40,14 @@ export const entryNote = (entry: Entry, text: string): RestoreNote =>
 /** The capture and the start of its backup are timed by different hosts. */
 const clockSlackMs = 2_000;
 
-/** Empty if the backup has captured it itself. */
-export const ageNotes = ({ manifest }: Source, { atMs }: DisksItem): string[] =>
-  atMs < manifest.startedAtMs - clockSlackMs
-    ? [`This backup could not capture it, and has it as it was at ${new Date(atMs).toISOString()}.`]
+/** Empty if the backup has captured it itself. Its age alone does not tell, because an unchanged record is reused. */
+export const ageNotes = ({ manifest: { startedAtMs, warnings } }: Source, item: DisksItem): string[] => {
+  const { id } = item.kind === 'server' ? item.server.record : item.volume;
+  const mayBeMissed = warnings.length >= warningsMax || warnings.some((text) => text.includes(id));
+  return mayBeMissed && item.atMs < startedAtMs - clockSlackMs
+    ? [`This backup could not capture it, and has it as it was at ${new Date(item.atMs).toISOString()}.`]
     : [];
+};
 
 /** Empty if the backup has all of the bucket. */
 export const gapNotes = ({ manifest }: Source, entry: Entry): string[] =>
