@@ -2,6 +2,7 @@
 
 import test from 'ava';
 import { newestFirmware } from '../../agent/compute/record/firmware-rows.ts';
+import { bootKey } from '../../agent/compute/record/records.ts';
 import { fixedFormats } from '../../agent/membership/formats.ts';
 import { ShoalError } from '../../proto/error.ts';
 import { boot, clientOf } from '../compute/calls.ts';
@@ -283,17 +284,29 @@ for (const failures of [1, 2])
     const point = await take(path);
     await writeAll(id, 'new');
     gate.before = () => Promise.reject(new ShoalError('CONFLICT', 'No'));
+    const other = await cloud.addImage({ properties: { hw_firmware_type: 'uefi' } }, Buffer.from('other'));
+    const guest = async () => {
+      const { image, hardware } = await rig.record(id);
+      return [image, hardware, (await cloud.records.boots.get(id, bootKey)).image];
+    };
+    const original = await guest();
     for (let count = 0; count < failures; count++) {
-      t.is(await nova.act(id, { rebuild: { imageRef: cloud.image.id } }), 202);
+      t.is(await nova.act(id, { rebuild: { imageRef: other.id } }), 202);
       await reaches(id, 'ERROR');
     }
     await t.throwsAsync(a.rewind.captures.captureServer(id, 'run'), { code: 'CONFLICT', message: /halfway/ });
 
     gate.before = async () => {};
-    await ok('POST', `${path}/rewind`, { to: point.id });
+    const { undoPointId } = await ok('POST', `${path}/rewind`, { to: point.id });
     await reaches(id, 'ACTIVE');
     t.deepEqual(await readAll(id), ['old', 'old']);
+    t.deepEqual(await guest(), original);
     await take(path);
+
+    await ok('POST', `${path}/rewind`, { to: undoPointId });
+    await reaches(id, 'ACTIVE');
+    t.deepEqual(await readAll(id), ['new', 'new']);
+    t.deepEqual(await guest(), original, 'the undo point has the image and hardware of its disk');
   });
 
 test('a point during which the server was rewound is given up', async (t) => {

@@ -26,6 +26,7 @@ import { factsOfImage } from '../record/image-facts.ts';
 import { checkProperties } from '../record/priority.ts';
 import { bootKey } from '../record/records.ts';
 import type { Server } from '../record/server.ts';
+import { guestToReplace } from '../rewind/replaced-guest.ts';
 import {
   checkImageFits,
   checkMemoryFits,
@@ -176,13 +177,14 @@ const rebuild: Act<Rebuild> = async (context, request, asked, version) => {
   const adminPass = asked.adminPass ?? drawPassword(context.runtime.chance);
   const { boots } = context.records;
   await beginTask(context, request, 'rebuild', next, async () => {
-    const userData =
-      asked.user_data === undefined ? (await boots.get(server.id, bootKey))?.userData : asked.user_data;
+    const boot = await boots.get(server.id, bootKey);
+    const userData = asked.user_data === undefined ? boot?.userData : asked.user_data;
     await boots.put(server.id, bootKey, {
       userData: userData || null,
       adminPassword: adminPass,
       files: asked.personality,
       image: factsOfImage({ ...image, properties: { ...image.properties, base_image_ref: image.id } }),
+      ...(!isVolumeBacked && { replaced: guestToReplace(server, boot, changes.rebuiltAtMs) }),
     });
   });
   const view = await viewOfServer(context, request, version, viewUpdatedServer);

@@ -290,4 +290,16 @@ export interface ServerBoot {
   readonly files?: Personality | undefined;
   /** As it was at the last build or rebuild. Absent before format level 5. */
   readonly image?: ImageFacts;
+  readonly replaced?: ReplacedGuest;
+}
+
+/** What belonged to the root disk before the rebuild at `atMs`. */
+export interface ReplacedGuest {
+  readonly atMs: number;
+  readonly rootId: string;
+  readonly record: Pick<
+    Server,
+    'image' | 'hardware' | 'chosenProperties' | 'key' | 'guestPassword' | 'rebuiltAtMs'
+  >;
+  readonly image?: ImageFacts;
 }

@@ -14,6 +14,7 @@ import type { SavedServer } from '../record/saved-server.ts';
 import type { Server, ServerDisk } from '../record/server.ts';
 import { failed } from '../record/server-state.ts';
 import { volumesOf } from '../record/volume-disks.ts';
+import { survivingGuest } from './replaced-guest.ts';
 import { withSavedDevices } from './rewind-plan.ts';
 
 /** Keeps the present as the job's undo point unless the server is half rewound, and reads the job's point. Idempotent. */
@@ -42,6 +43,26 @@ const growToFit = async ({ disks }: RewindParts, job: RewindJob): Promise<void> 
     const [{ sizeBytes }, disk] = await Promise.all([disks.describe(source), disks.get(diskId)]);
     if (disk && disk.sizeBytes < sizeBytes) await disks.grow(diskId, sizeBytes);
   }
+};
+
+/** After a failed rebuild, so that the undo point describes the disk that it holds. Undefined if the job is lost. */
+const takeBackGuest = async (
+  { records }: RewindParts,
+  server: Server,
+  isSameJob: (now: Server) => boolean,
+): Promise<Server | undefined> => {
+  const boot = await records.boots.get(server.id, bootKey);
+  const guest = survivingGuest(server, boot);
+  if (!boot || !guest) return server;
+  if (guest.image) await records.boots.put(server.id, bootKey, { ...boot, image: guest.image });
+  // The row leaves these out if they were undefined.
+  const { hardware, chosenProperties } = guest.record;
+  return changeServer(records, server, isSameJob, (now) => ({
+    ...now,
+    ...guest.record,
+    hardware,
+    chosenProperties,
+  }));
 };
 
 /** What a rebuild or a change of hardware may have changed since. The flavor, the ports and the name stay as they are. */
@@ -81,7 +102,9 @@ export const runRewind = async (
   };
 
   await stopMachine(parts, server);
-  const saved = await parts.prepareRewind(server, job);
+  const present = await takeBackGuest(parts, server, isSameJob);
+  if (!present) throw lost;
+  const saved = await parts.prepareRewind(present, job);
   await growToFit(parts, job);
   const begun = await changeServer(parts.records, server, isSameJob, (now) => ({
     ...(parts.formats.has('guestIdentity') ? withSavedDevices(now, saved.record) : now),
@@ -94,7 +117,7 @@ export const runRewind = async (
     if (source) await parts.disks.revert(source, { into: disk.id, confirm: () => confirm(disk) });
   }
   return {
-    ...(await restoreGuest(parts, server, saved)),
+    ...(await restoreGuest(parts, present, saved)),
     isHalfRewound: undefined,
     wanted: job.wanted,
     taskState: 'rebuild_spawning',

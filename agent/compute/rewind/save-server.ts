@@ -95,7 +95,7 @@ export const coverServer = async (
     // Not BUSY: this lasts until its owner acts, and a backup would wait for it.
     throw new ShoalError(
       'CONFLICT',
-      `Cannot take a point of server ${id}: it is in ERROR, and a change of its disks has stopped halfway`,
+      `Cannot take a point of server ${id}: it is in ERROR, and a change of its disks has stopped halfway. Rewind or rebuild it`,
     );
   }
   // A restored server that still waits for a host has no writer.
