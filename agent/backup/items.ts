@@ -23,7 +23,7 @@ export interface SavedSnapshot {
 }
 
 interface Captured {
-  /** It can be before the backup's start: what a run cannot capture is carried over from the backup before. */
+  /** It can be before the backup's start: what is unchanged, or cannot be captured, is carried over from the backup before. */
   readonly atMs: number;
   /** The guest's file systems were frozen. */
   readonly isQuiesced: boolean;

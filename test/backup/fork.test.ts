@@ -234,6 +234,19 @@ test('a fork of the past uses restore points, or else a backup, and names each i
   t.regex((await ask({ as: 'x' })).text, /has local disks/);
 });
 
+test('a fork from a backup dates a reused record by that backup, unless it was missed', async (t) => {
+  const rig = await openForkRig(t);
+  // The records are then older than their backup.
+  const startedAtMs = Date.now() + 3_600_000;
+  await rig.backUp({ facts: { startedAtMs, warnings: [`Cannot back up server ${rig.db.id}`] } });
+  const fork = await rig.fork({ at: 'now' });
+  const note = `Its data is of ${new Date(startedAtMs).toISOString()}.`;
+  t.deepEqual(
+    ['web', 'db'].map((name) => itemOf(fork, 'server', name).notes.includes(note)),
+    [true, false],
+  );
+});
+
 test("a fork has its original's private flavors and volume types, and none that was withdrawn", async (t) => {
   const rig = await openForkRig(t);
   const { anyApi, api } = rig;

@@ -6,7 +6,7 @@ import type { SnapshotRef } from '../../../disk/port.ts';
 import type { Outcome } from '../../../flow/restoring.ts';
 import type { Caller } from '../../../volume/port.ts';
 import type { DisksItem, VolumeItem } from '../../items.ts';
-import { ageNotes } from '../source/losses.ts';
+import { ageNotes, dataTimeMs } from '../source/losses.ts';
 import { readItem } from '../source/saved-item.ts';
 import type { Entry } from '../source/source.ts';
 import type { Building, Work } from './parts.ts';
@@ -22,7 +22,9 @@ export const callerOf = ({ projectId, userId, isAdmin, restore }: Work): Caller 
 /** The items of a sealed copy may be of different instants, unless it is of the live project. */
 export const instantNotes = ({ restore, source }: Work, item: DisksItem): string[] => {
   if (!restore.sealed) return ageNotes(source, item);
-  return restore.source === 'live' ? [] : [`Its data is of ${new Date(item.atMs).toISOString()}.`];
+  if (restore.source === 'live') return [];
+  const atMs = restore.source === 'points' ? item.atMs : dataTimeMs(source, item);
+  return [`Its data is of ${new Date(atMs).toISOString()}.`];
 };
 
 /** Throws for a quota before any data is fetched. Each volume is checked again when it is created. */

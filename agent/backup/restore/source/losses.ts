@@ -40,14 +40,18 @@ export const entryNote = (entry: Entry, text: string): RestoreNote =>
 /** The capture and the start of its backup are timed by different hosts. */
 const clockSlackMs = 2_000;
 
-/** Empty if the backup has captured it itself. Its age alone does not tell, because an unchanged record is reused. */
-export const ageNotes = ({ manifest: { startedAtMs, warnings } }: Source, item: DisksItem): string[] => {
+/** The time of its data. A backup reuses an unchanged record, so only one that it has missed is as old as it says. */
+export const dataTimeMs = ({ manifest: { startedAtMs, warnings } }: Source, item: DisksItem): number => {
   const { id } = item.kind === 'server' ? item.server.record : item.volume;
   const mayBeMissed = warnings.length >= warningsMax || warnings.some((text) => text.includes(id));
-  return mayBeMissed && item.atMs < startedAtMs - clockSlackMs
+  return mayBeMissed ? item.atMs : Math.max(item.atMs, startedAtMs);
+};
+
+/** Empty if the backup has captured it itself. */
+export const ageNotes = (source: Source, item: DisksItem): string[] =>
+  dataTimeMs(source, item) < source.manifest.startedAtMs - clockSlackMs
     ? [`This backup could not capture it, and has it as it was at ${new Date(item.atMs).toISOString()}.`]
     : [];
-};
 
 /** Empty if the backup has all of the bucket. */
 export const gapNotes = ({ manifest }: Source, entry: Entry): string[] =>
