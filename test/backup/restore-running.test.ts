@@ -4,6 +4,7 @@ import { rmSync } from 'node:fs';
 import test from 'ava';
 import { openRestoresMax } from '../../agent/backup/restore/running/limits.ts';
 import { jobs } from '../../agent/backup/restore/running/records.ts';
+import { describeResource } from '../../agent/backup/run/units.ts';
 import { ShoalError } from '../../proto/error.ts';
 import { dayMs } from '../../proto/units.ts';
 import { callApi, untilGone } from '../compute/cloud.ts';
@@ -260,6 +261,17 @@ test("a project is copied into another with its networks, also from another clus
     again.items.map(({ status }) => status),
     done.items.map(() => 'exists'),
   );
+});
+
+test('a restore that finds nothing says if its project is incomplete in that backup', async (t) => {
+  const rig = await openRestoreRig(t);
+  const missed = describeResource({ kind: 'volume', id: 'v', name: 'data', projectId: 'p1' });
+  const { id: backup } = await rig.backUp({ facts: { warnings: [`Cannot back up ${missed}`] } });
+  const refusal = async (token) =>
+    (await rig.call('POST', '/restores', { kind: 'volume', name: 'data', backup }, token)).body.error.message;
+  const text = `Cannot find volume "data" in backup ${backup}`;
+  t.is(await refusal('member:p1'), `${text}, which is incomplete`);
+  t.is(await refusal('member:p2'), text);
 });
 
 test('a tenant learns nothing of other projects or of the target, and a reader restores nothing', async (t) => {

@@ -162,7 +162,8 @@ export const findSubject = async (
   wanted: Wanted,
 ): Promise<Candidate & { readonly subject: Subject }> => {
   const what = `${wanted.kind} ${JSON.stringify(wanted.name)}`;
-  for (const candidate of narrow(candidates, backupId)) {
+  const searched = narrow(candidates, backupId);
+  for (const candidate of searched) {
     const [subject, ...others] = await subjectsIn(candidate.source, wanted);
     if (subject && others.length === 0) return { ...candidate, subject };
     if (!subject) continue;
@@ -175,8 +176,11 @@ export const findSubject = async (
     );
   }
   if (backupId === undefined && candidates.errors[0]) throw candidates.errors[0];
+  // A tenant is not told what other projects lack.
+  const isOwn = (warning: string): boolean => !wanted.projectId || warning.includes(wanted.projectId);
+  const hint = searched[0]?.manifest.warnings.some(isOwn) ? ', which is incomplete' : '';
   throw new ShoalError(
     'NOT_FOUND',
-    `Cannot find ${what} in ${backupId ? `backup ${backupId}` : 'any backup'}`,
+    `Cannot find ${what} in ${backupId ? `backup ${backupId}${hint}` : 'any backup'}`,
   );
 };
