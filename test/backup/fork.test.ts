@@ -236,7 +236,7 @@ test('a fork of the past uses restore points, or else a backup, and names each i
 
 test('a fork from a backup dates a reused record by that backup, unless it was missed', async (t) => {
   const rig = await openForkRig(t);
-  // The records are then older than their backup.
+  // A late start makes the records older than their backup, as reused ones are.
   const startedAtMs = Date.now() + 3_600_000;
   await rig.backUp({ facts: { startedAtMs, warnings: [`Cannot back up server ${rig.db.id}`] } });
   const fork = await rig.fork({ at: 'now' });

@@ -40,7 +40,7 @@ export const entryNote = (entry: Entry, text: string): RestoreNote =>
 /** The capture and the start of its backup are timed by different hosts. */
 const clockSlackMs = 2_000;
 
-/** The time of its data. A backup reuses an unchanged record, so only one that it has missed is as old as it says. */
+/** An unchanged item keeps its old `atMs`, but its data is as new as the backup. A missed item's data is not. */
 export const dataTimeMs = ({ manifest: { startedAtMs, warnings } }: Source, item: DisksItem): number => {
   const { id } = item.kind === 'server' ? item.server.record : item.volume;
   const mayBeMissed = warnings.length >= warningsMax || warnings.some((text) => text.includes(id));
