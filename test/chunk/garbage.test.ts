@@ -246,3 +246,16 @@ test('release notices: owners hear of the last release, and one that is down onl
     t.deepEqual(told, expected);
   }
 });
+
+test('collector: the walk after a finished one begins at the first chunk again', async (t) => {
+  const ids = range(limits.idsPerMessageMax + 1).map(idOf);
+  const backlog = openBacklog({ ...runtime, store: memoryKeyValue(), bytesOf: () => 1 });
+  const files = { list: (after = '') => ids.filter((id) => id > after), onPut() {} };
+  const used = new Set(ids);
+  const references = { any: async (id) => used.has(id) };
+  const collect = collector({ ...runtime, files, references, backlog, pace }, {});
+  await collect.walk(signal);
+  used.delete(ids[0]);
+  await collect.walk(signal);
+  t.like(backlog.get(ids[0]), { id: ids[0] });
+});

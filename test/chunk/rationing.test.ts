@@ -43,6 +43,7 @@ test.serial(
     t.deepEqual([diskQueue('a disk that stalls').isStalled, begun], [true, directoryCallsMax]);
     read.resolve('read');
     await settled();
+    t.false(queue.isStalled);
     checks.pop()();
     t.is(checks.length, 0, 'an idle disk is not watched');
     t.deepEqual([await part, await run(), checks.length], ['read', 'written', 1]);

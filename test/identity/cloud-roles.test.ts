@@ -44,6 +44,22 @@ test('the staff roles count on the project admin and on the system, and not thro
   t.is(staffRoleOf(await host.identity.authenticate(lent)), undefined);
 });
 
+test('a trust lends a role named operator only on a project where it does not count', async (t) => {
+  const opened = await openHost(t);
+  const { userId, projectId, roleId } = await addMember(opened, 'ann', 'operator');
+  await opened.asAdmin('PUT', `/v3/projects/${adminProjectId}/users/${userId}/roles/${roleId}`);
+  const asAnn = opened.as(await opened.host.login('ann', 'secret', 'admin'));
+  const trust = {
+    trustor_user_id: userId,
+    trustee_user_id: userId,
+    impersonation: false,
+    roles: [{ id: roleId }],
+  };
+  const lendOn = async (id) =>
+    (await asAnn('POST', '/v3/OS-TRUST/trusts', { trust: { ...trust, project_id: id } })).status;
+  t.deepEqual([await lendOn(adminProjectId), await lendOn(projectId)], [403, 201]);
+});
+
 test('a fork takes over no staff role, and admin only as member', async (t) => {
   const opened = await openHost(t);
   const { host, asAdmin } = opened;

@@ -7,6 +7,7 @@ import { chooseDefaultNetwork } from '../../agent/network/resources/auto-topolog
 import { createNetwork, deleteNetwork } from '../../agent/network/resources/networks.ts';
 import { createPort } from '../../agent/network/resources/ports.ts';
 import { createPolicy, deletePolicy } from '../../agent/network/resources/rbac-policies.ts';
+import { addInterface } from '../../agent/network/resources/router-interfaces.ts';
 import { createRouter } from '../../agent/network/resources/routers.ts';
 import { createSubnet } from '../../agent/network/resources/subnets.ts';
 import { shardOf, shards } from '../../agent/table/transaction/keys.ts';
@@ -21,6 +22,7 @@ const times = (count, make) => Array.from({ length: count }, (_, index) => make(
 const openCluster = async (cidr = '10.0.0.0/24') => {
   const inner = fakeTables();
   const opened = new Map();
+  const announced = [];
   const addHost = (before: (method: string) => unknown = () => nextTick(), runtime = fakeRuntime()) => {
     const registers = (schema) => {
       if (!opened.has(schema.name)) opened.set(schema.name, inner.registers(schema));
@@ -32,13 +34,25 @@ const openCluster = async (cidr = '10.0.0.0/24') => {
         };
       return { get: wrap('get'), change: wrap('change'), range: wrap('range') };
     };
-    const store = openStore({ runtime, tables: { ...inner, registers }, checkWritable() {}, announce() {} });
+    const store = openStore({
+      runtime,
+      tables: { ...inner, registers },
+      checkWritable() {},
+      announce: (ids) => announced.push(...ids),
+    });
     return { ...store, run: (work) => store.transact('a', work) };
   };
   const host = addHost(() => {});
   const { id } = await host.run((tx) => createNetwork(tx, caller, {}));
-  await host.run((tx) => createSubnet(tx, caller, { network_id: id, cidr }));
-  return { host, addHost, networkId: id, newPort: (tx) => createPort(tx, caller, { network_id: id }) };
+  const subnet = await host.run((tx) => createSubnet(tx, caller, { network_id: id, cidr }));
+  return {
+    host,
+    addHost,
+    announced,
+    subnet,
+    networkId: id,
+    newPort: (tx) => createPort(tx, caller, { network_id: id }),
+  };
 };
 
 const refusals = async (calls) =>
@@ -71,6 +85,15 @@ test('transactions: racing hosts agree on one default network', async (t) => {
     made.map(({ id }) => id),
   );
   t.is(made.length, 1);
+});
+
+test('transactions: a change to a port of a router is announced to those who follow the router', async (t) => {
+  const { host, announced, subnet } = await openCluster();
+  const router = await host.run((tx) => createRouter(tx, caller, {}));
+  const port = await host.run((tx) => addInterface(tx, caller, router, { subnet_id: subnet.id }));
+  announced.length = 0;
+  await host.run(async (tx) => ports.update(tx, port, { adminStateUp: false }));
+  t.true(announced.includes(router.id));
 });
 
 test('transactions: of deleting a network and creating a port on it, exactly one succeeds', async (t) => {

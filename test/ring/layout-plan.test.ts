@@ -190,6 +190,16 @@ test('layout plan: of four hosts, the later of two drained ones stays, and so do
   t.deepEqual(plan(four({ aliveForMs: 0, deadForMs: 1 }), { ...world, wishes: drainedAt(d) }).retained, [d]);
 });
 
+test('layout plan: of two hosts that were drained at once, the same one stays in whichever order they are listed', (t) => {
+  const world = {
+    newest: layoutOf(a, b, c, d),
+    wishes: { ...drainedAt(c), ...drainedAt(d) },
+    mayRetain: true,
+  };
+  const hosts = [a, b, c, d].map((id) => host(id));
+  for (const listed of [hosts, hosts.toReversed()]) t.deepEqual(plan(listed, world).retained, [c]);
+});
+
 test('layout plan: a host in maintenance is never given up, and only the loss of another host changes the layout', (t) => {
   const world = { newest: layoutOf(a, b, c) };
   const away = host(b, { aliveForMs: 0, deadForMs: 1e9, isInMaintenance: true });

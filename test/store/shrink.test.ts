@@ -1,4 +1,4 @@
-import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -54,4 +54,27 @@ test('a filling disk gets the space of deleted rows back, and the store keeps it
   await shrunk.transact((writer) => fill(writer, 'kept', 140));
   t.deepEqual(rowsOf(shrunk), rows);
   await shrunk.close();
+});
+
+test('a copy that fails its check does not replace the store', async (t) => {
+  const directory = mkdtempSync(join(tmpdir(), 'shoal-shrink-'));
+  t.teardown(() => rmSync(directory, { recursive: true }));
+  const store = openKeyValue({ directory });
+  const kept = Buffer.alloc(16_000, 'kept');
+  await store.transact((writer) => {
+    for (let index = 0; index < 1_200; index++) writer.put(Buffer.from(`old${index}`), Buffer.alloc(16_000));
+  });
+  await store.transact((writer) => {
+    for (let index = 0; index < 1_200; index++) writer.delete(Buffer.from(`old${index}`));
+    writer.put(Buffer.from('kept'), kept);
+  });
+  await store.close();
+  const path = join(directory, 'data.mdb');
+  const bytes = readFileSync(path);
+  bytes[bytes.indexOf(kept)] ^= 1;
+  writeFileSync(path, bytes);
+
+  await t.throwsAsync(shrinkStore(directory, withFree(500)), { code: 'DAMAGED', message: /Its copy/ });
+  t.true(readFileSync(path).equals(bytes));
+  t.false(existsSync(join(directory, 'compact')));
 });

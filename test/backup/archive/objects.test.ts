@@ -243,3 +243,12 @@ test('a target that has refused every delete of a kind is asked only so often', 
     /101 expired backups and 100 unused.*Locked,.*to 1 objects.*s3:DeleteObjectVersion/,
   );
 });
+
+test('a forgotten object takes the places of its chunks along, but not that of one which was sent again', async (t) => {
+  const { index } = open();
+  const [old, again] = ['old', 'again'].map((object) => ({ object, offset: 0, bytes: 1 }));
+  await index.announce('old', ['ab', 'cd'], 2);
+  await index.record(new Map(Object.entries({ ab: old, cd: again })));
+  await index.forget('old');
+  t.deepEqual([await index.placeOf('ab'), await index.placeOf('cd')], [undefined, again]);
+});

@@ -80,6 +80,12 @@ test('a server waits up to five minutes for one of a higher priority that is exp
   t.is(await waited(), 40, 'the head start counts from the end of the start');
 });
 
+test('a server waits for every server of a higher priority on a host', async (t) => {
+  const { put, waited } = await ordered({ host: 'a' });
+  await put(running({ id: crypto.randomUUID(), host: 'a', metadata: { 'shoal:priority': '90' } }));
+  t.is(await waited(), 300);
+});
+
 test('a hold shuts down the local guests of its project, and logs those whose power it had to cut', (t) => {
   const shutDown = async (fields, takesMs, failures = 0) => {
     const parts = await openMachineParts(undefined, fields);

@@ -57,6 +57,8 @@ test('a site lists a folder with the ids and classes that Swift’s style sheets
     GET /c/mark as:nobody => 301 | ${html} | ~ Moved Permanently
     HEAD /c/d as:nobody => 301
     GET /c/none as:nobody => 404 | ~ Not Found
+    PUT /c/d/z/i < index => 201
+    HEAD /c/d/z/ as:nobody range:bytes=0-0 => 200 | content-length: 5
     PUT /c/401e < who => 201
     POST /c x-container-read:.r:* => 204
     GET /c/ as:nobody range:bytes=0-0 => 401 | = who
@@ -102,7 +104,7 @@ test('a signature and its expiry are read only in Swift’s forms', (t) => {
     t.is(parseExpires(text), undefined, text);
   const [hex, base64] = ['hex', 'base64'].map((form) => Buffer.alloc(20).toString(form));
   t.deepEqual(parseSignature(`sha1:${base64}`), { digest: 'sha1', bytes: Buffer.alloc(20) });
-  for (const text of [`sha256:${base64}`, `xsha1:${base64}`, `sha1:${base64}!`, `${hex}x00`, '00'])
+  for (const text of [`sha256:${base64}`, `xsha1:${base64}`, `sha1:${base64}!`, `${hex}x00`, `${hex}0`, '00'])
     t.is(parseSignature(text), undefined, text);
 });
 

@@ -1,0 +1,15 @@
+import test from 'ava';
+import { blockBytes } from '../../agent/disk/port.ts';
+import { readExtents } from '../../agent/disk/read-extents.ts';
+
+test('extents end with the disk, also if its last step is a short one', async (t) => {
+  const store = { hasData: async () => true, read: async (_root, _first, into) => into.fill(1) };
+  const extents = readExtents(store, { sizeBytes: 1_025 * blockBytes }, (work) => work());
+  t.deepEqual(
+    await Array.fromAsync(extents, ({ offset, bytes }) => [offset / blockBytes, bytes.length / blockBytes]),
+    [
+      [0, 1_024],
+      [1_024, 1],
+    ],
+  );
+});
