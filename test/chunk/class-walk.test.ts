@@ -6,7 +6,7 @@ import { fail, idOf, range, runtime, sleep } from './virtual-runtime.ts';
 
 useVirtualTime(test);
 
-test('a restart resumes the walk of the disk classes at its last thousand chunks, and a finished walk begins anew', async (t) => {
+test('the walk of the disk classes resumes at its saved cursor after a restart, and starts over once it has finished', async (t) => {
   const ids = range(2_500).map(idOf);
   const store = memoryKeyValue();
   const settings = {

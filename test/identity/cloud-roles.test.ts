@@ -44,7 +44,7 @@ test('the staff roles count on the project admin and on the system, and not thro
   t.is(staffRoleOf(await host.identity.authenticate(lent)), undefined);
 });
 
-test('a trust lends a role named operator only on a project where it does not count', async (t) => {
+test('a trust may lend the role operator on an ordinary project, but not on the project admin', async (t) => {
   const opened = await openHost(t);
   const { userId, projectId, roleId } = await addMember(opened, 'ann', 'operator');
   await opened.asAdmin('PUT', `/v3/projects/${adminProjectId}/users/${userId}/roles/${roleId}`);
