@@ -5,7 +5,7 @@
 
 /** The level of data and agents that do not state one. */
 export const firstFormat = 1;
-export const newestFormat = 11;
+export const newestFormat = 12;
 
 export interface HostVersion {
   /** The version in package.json. */

@@ -59,10 +59,15 @@ const releases = [
     commit: '8eab6091',
     refusal: /its data has format \d+, and this release reads formats up to 10/,
   },
+  {
+    format: 11,
+    commit: '64a7a701',
+    refusal: /its data has format \d+, and this release reads formats up to 11/,
+  },
 ];
 
 /** The others were current only between two releases, so no host goes back to them. */
-const releasedFormats = [1, 4, 9, 10];
+const releasedFormats = [1, 4, 9, 10, 11];
 
 const uploadImage = async (host, token, bytes) => {
   const image = { name: 'guest', disk_format: 'qcow2', container_format: 'bare' };
