@@ -26,7 +26,7 @@ export interface Peer extends Transport {
   readonly key: HostKey;
   readonly self: HostId;
   readonly cluster: ClusterFacts;
-  readonly roster: Roster & RosterChanges & Pick<OwnRoster, 'isOver' | 'setNeeded' | 'tale'>;
+  readonly roster: Roster & RosterChanges & Pick<OwnRoster, 'isOver' | 'setNeeded' | 'tale' | 'voters'>;
   readonly invites: Invites;
   /** Exchanges addresses with the host. Throws like `Rpc.request`. */
   greet(host: HostId): Promise<void>;

@@ -4,11 +4,12 @@ import type { HostId } from '../../proto/ids.ts';
 import type { Layout } from '../../proto/message/layout.ts';
 import { coalesce } from '../base/coalesce.ts';
 import type { Formats } from '../membership/formats.ts';
+import { majorityOf, type Voters } from '../register/voters.ts';
 import type { Clock, Log } from '../runtime/ports.ts';
 import { balance } from './balance.ts';
 import { forcedLayout } from './forced.ts';
 import { checkPartitionCount } from './growth.ts';
-import { isMember, replicasFor } from './layout.ts';
+import { acceptorsOf, isMember, replicasFor } from './layout.ts';
 import type { History } from './layout-history.ts';
 import type { Plan } from './layout-plan.ts';
 import {
@@ -30,6 +31,8 @@ import { drainOf, isDrained, released } from './wishes.ts';
 
 export interface RingOperator {
   describe(): LayoutDescription;
+  /** Who votes on the next version. Nobody before a layout is known. */
+  voters(): Voters;
   /** What the next version would be, and what it waits for. Throws BUSY before a layout is known. */
   plan(): LayoutPlanDescription;
   /** Newest first, as far back as this host keeps them. */
@@ -157,6 +160,10 @@ export const ringOperator = (world: {
       return [...new Set(short.flatMap(({ owners }) => owners))].filter((host) => !isUp(host));
     },
     describe: () => reportLayout(world.history(), index, wishes.held, world.moving.now),
+    voters() {
+      const newest = world.newest();
+      return majorityOf(newest ? acceptorsOf(newest) : []);
+    },
     plan() {
       const newest = world.newest();
       const before = newest && index.assignment(newest.version);

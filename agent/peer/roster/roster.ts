@@ -18,6 +18,7 @@ import {
 import type { Files } from '../../base/files.ts';
 import { serial } from '../../base/serial.ts';
 import { type AcceptorState, type Answer, emptyState } from '../../register/acceptor.ts';
+import { majorityOf, type Voters } from '../../register/voters.ts';
 import { earliestMs } from '../../runtime/deletion.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import { checker } from '../check.ts';
@@ -67,6 +68,8 @@ export interface OwnRoster extends Roster {
   /** Who may not go when its time has run out. Default nobody. */
   setNeeded(isNeeded: IsNeeded): void;
   state(): RosterState;
+  /** Who votes on the next step. */
+  voters(): Voters;
   /** All that a newcomer needs. */
   tale(): RosterTale;
   /** What a host that stands there lacks, as far as it is kept. */
@@ -208,6 +211,7 @@ export const openRoster = async (
   return {
     clusterId,
     state: () => state,
+    voters: () => majorityOf(state.voters),
     position: () => ({ version: state.version, digest: state.digest }),
     has: (hostId) => isIn(state.members.get(hostId)),
     hasHad: (hostId) => state.members.has(hostId) || steps.some(({ change }) => change.hostId === hostId),
