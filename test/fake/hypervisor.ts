@@ -230,6 +230,11 @@ export const fakeHypervisor = (
       return { uptimeSeconds: 1, residentMiB: 1, cpuSeconds: [1], disks: [] };
     },
     interrupt: async (id) => fake.onStep?.('interrupt', id),
+    async cpuInUse(id) {
+      const { machine, definition } = defined(id);
+      if (machine.power === 'stopped') throw new ShoalError('CONFLICT', `Machine ${id} is not running`);
+      return definition.cpu ?? { model: 'host', features: [] };
+    },
     describe: async (id) => defined(id).definition,
     async defineTwin(definition, epoch) {
       await fake.onStep?.('twin', definition.id);

@@ -1,4 +1,5 @@
 /** The members of a cluster in which every host knows at once who is down and how fit the others are. */
+import type { Members } from '../../agent/membership/port.ts';
 import { formatHostVersion, newestFormat } from '../../proto/format.ts';
 
 export const fakeCluster = (hostIds) => {
@@ -17,7 +18,7 @@ export const fakeCluster = (hostIds) => {
     const before = cluster.fitness[host] ?? { isUnfit: false, passes: {} };
     cluster.fitness[host] = { ...before, ...change, passes: { ...before.passes, ...change.passes } };
   };
-  const membersOf = (self) => ({
+  const membersOf = (self): Members => ({
     self,
     get,
     list: () => hostIds.map(get),

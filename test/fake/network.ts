@@ -12,16 +12,18 @@ export const fakeNetwork = (
   call = async (_what: string) => {},
 ): NetworkSystem => {
   const names = (): string[] => kernel.plan?.namespaces.map(({ name }) => name) ?? [];
+  const apply = async (plan) => {
+    await call('ip');
+    kernel.plan = plan;
+    kernel.onPlan?.();
+    return new Map(names().map((name) => [name, { pid: 1, inode: name }]));
+  };
   return {
     files,
     probeKernel: async () => ({ supportsVlan: true }),
     openKernel: () => ({
-      async apply(plan) {
-        await call('ip');
-        kernel.plan = plan;
-        kernel.onPlan?.();
-        return new Map(names().map((name) => [name, { pid: 1, inode: name }]));
-      },
+      apply,
+      clear: async () => void (await apply({ namespaces: [] })),
       isBuilt: async () => names().includes(switchNamespace),
       folderOf: (name) => `/run/${name}`,
       hasLostProcess: () => false,

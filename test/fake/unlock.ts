@@ -48,7 +48,7 @@ export const fakeUnlockSystem = (
   powered: () => Locker[],
   step: (name: string) => Promise<void>,
 ): UnlockSystem => {
-  const stepping = (calls) =>
+  const stepping = <Calls>(calls: Calls): Calls =>
     Object.fromEntries(
       Object.entries(calls).map(([name, call]) => [name, (...args) => step(name).then(() => call(...args))]),
     );

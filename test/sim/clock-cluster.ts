@@ -1,6 +1,7 @@
 /** Hosts that run only the agreement on time. Every host counts as reachable, so one that is down times out. */
 import { startClockWatch } from '../../agent/membership/clock/clock-watch.ts';
 import { clusterClock } from '../../agent/membership/clock/cluster-clock.ts';
+import { fakeCluster } from '../fake/members.ts';
 import { hostId } from '../membership/fake-network.ts';
 import { simKeyValue } from './key-value.ts';
 import { fairWeather, network } from './network.ts';
@@ -26,7 +27,7 @@ export const clockCluster = (world, size, { openStore = simKeyValue, older = 0, 
       sent.requests++;
       return rpc.request(...args);
     };
-    const members = { self: host.id, list: () => list, isReachable: () => true, onChange: () => () => {} };
+    const members = { ...fakeCluster(ids).membersOf(host.id), list: () => list };
     const watch = startClockWatch({
       runtime,
       clock,

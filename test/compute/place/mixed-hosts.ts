@@ -29,7 +29,6 @@ export const setUp = async (t, firstOptions = {}) => {
     const hypervisor = fakeHypervisor(new Map());
     hypervisor.name = `qemu-${cpu.accel}`;
     hypervisor.capabilities = { ...hypervisor.capabilities, cpu };
-    hypervisor.cpuInUse = async (id) => (await hypervisor.definition(id)).cpu;
     const capacity = { vcpus: 8, memoryMiB, diskGiB: 100 };
     const host = await cloud.addHost(name, {
       hypervisor,

@@ -24,6 +24,7 @@ export const simServer =
     let port: number | string;
     return {
       serveUpgrade() {},
+      closeIdle() {},
       async start(address) {
         port = address.port ?? 'socket';
         box.ports[port] = {

@@ -225,7 +225,9 @@ export const simTransport = (host: Host, box: Box, parts: TransportParts, settin
       );
       return Boolean(other?.ports.peer && !isLost && (until === 'connect' || !other.isStalled));
     },
+    discovery: undefined,
     storage: {
+      own: undefined,
       routes: { addressOf: () => undefined, onChange() {}, status: () => ({ count: 0, broken: [] }) },
     },
     connections: {
