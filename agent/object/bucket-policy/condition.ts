@@ -66,6 +66,8 @@ const negated: Readonly<Record<string, string>> = {
 export interface Condition {
   /** Lower case, e.g. `aws:sourceip`. */
   readonly key: string;
+  /** Lower case, without `ForAllValues:` and `IfExists`, e.g. `stringnotlike`. */
+  readonly operator: string;
   readonly wanted: readonly string[];
   readonly test: Test | 'null';
   readonly isNegated: boolean;
@@ -88,6 +90,7 @@ export const parseCondition = (
   if (!test) return undefined;
   return {
     key: key.toLowerCase(),
+    operator: name,
     wanted,
     test,
     isNegated: opposite !== undefined,

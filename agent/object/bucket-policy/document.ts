@@ -165,16 +165,3 @@ export const parsePolicy = (text: string, bucket?: string): readonly Statement[]
   if (value.Statement === undefined || statements.length === 0) refuse('Missing required field Statement');
   return statements.map((statement) => readStatement(statement, bucket));
 };
-
-/** Keys whose values a stranger cannot choose. */
-const narrowing: readonly string[] = ['aws:sourceip', 'aws:userid', 'aws:username', 'aws:principalaccount'];
-
-const isNarrow = ({ key, wanted, isNegated, ifExists }: Condition): boolean =>
-  narrowing.includes(key) && !isNegated && !ifExists && !wanted.some((text) => /^\*|\/0$/.test(text));
-
-/** Does it let in the whole world, without any condition that narrows it down? */
-export const isPublic = (statements: readonly Statement[]): boolean =>
-  statements.some(
-    ({ effect, principals, isNotPrincipal, conditions }) =>
-      effect === 'Allow' && (isNotPrincipal || principals.includes('*')) && !conditions.some(isNarrow),
-  );

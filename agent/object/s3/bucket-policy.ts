@@ -3,7 +3,8 @@ import { hasCode } from '../../../proto/error.ts';
 import type { ApiAnswer } from '../../http/port.ts';
 import { isKnownAction } from '../bucket-policy/actions.ts';
 import { statementsOf } from '../bucket-policy/decide.ts';
-import { isPublic, parsePolicy, type Statement } from '../bucket-policy/document.ts';
+import { parsePolicy, type Statement } from '../bucket-policy/document.ts';
+import { isPublic } from '../bucket-policy/public-policy.ts';
 import { policyBytesMax } from '../limits.ts';
 import { record, type S3Ask, type S3Context } from './ask.ts';
 import { xmlAnswer } from './bucket.ts';
@@ -45,9 +46,11 @@ export const putBucketPolicy = async (context: S3Context, ask: S3Ask): Promise<A
   const bucket = await openBucket(context, ask, { name: 's3:PutBucketPolicy', use: 'writeContainer' });
   const policy = (await wholeBody(ask, policyBytesMax)).toString();
   const statements = readPolicy(policy, bucket.name);
-  if (bucket.row.bucket?.publicAccess?.blockPolicy && isPublic(statements))
-    throw s3Error('AccessDenied', 'Public policies are blocked for this bucket');
-  await changeSettings(context, bucket, () => ({ policy }));
+  await changeSettings(context, bucket, ({ publicAccess }) => {
+    if (publicAccess?.blockPolicy && isPublic(statements))
+      throw s3Error('AccessDenied', 'Public policies are blocked for this bucket');
+    return { policy };
+  });
   record(context, ask, 'container.policy');
   return { status: 204 };
 };

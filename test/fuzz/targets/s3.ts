@@ -2,8 +2,9 @@
 
 import { scopeOf, signingKey } from '../../../agent/base/signing-key.ts';
 import { decidePolicy } from '../../../agent/object/bucket-policy/decide.ts';
-import { isPublic, parsePolicy } from '../../../agent/object/bucket-policy/document.ts';
+import { parsePolicy } from '../../../agent/object/bucket-policy/document.ts';
 import { factsOf } from '../../../agent/object/bucket-policy/facts.ts';
+import { isPublic } from '../../../agent/object/bucket-policy/public-policy.ts';
 import { checkFormPolicy } from '../../../agent/object/s3/form-policy.ts';
 import { type ChunkSeal, decodeChunked } from '../../../agent/object/s3/sign/aws-chunked.ts';
 import { parseClaim } from '../../../agent/object/s3/sign/claim.ts';

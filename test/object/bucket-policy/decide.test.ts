@@ -1,6 +1,6 @@
 import test from 'ava';
 import { decidePolicy, statementsOf } from '../../../agent/object/bucket-policy/decide.ts';
-import { isPublic, parsePolicy } from '../../../agent/object/bucket-policy/document.ts';
+import { parsePolicy } from '../../../agent/object/bucket-policy/document.ts';
 import { factsOf } from '../../../agent/object/bucket-policy/facts.ts';
 import { matchesPattern } from '../../../agent/object/bucket-policy/pattern.ts';
 import { cpuMs } from '../../cpu-time.ts';
@@ -151,17 +151,6 @@ test('policy: what cannot be understood whole is refused', async (t) => {
     JSON.stringify({ Statement: [allow], Id: 'x'.repeat(20_481) }),
   ];
   for (const text of texts) t.throws(() => parsePolicy(text, bucket), { code: 'BAD_REQUEST' }, text);
-});
-
-test('policy: it is public when anybody may come from anywhere', (t) => {
-  const judge = (statement: object) => isPublic(parsePolicy(policy({ ...allow, ...statement }), bucket));
-  t.true(judge({}));
-  t.true(judge({ Condition: { StringLike: { 'aws:Referer': 'x' } } }), 'a referrer is what the sender says');
-  t.true(judge({ Condition: { IpAddress: { 'aws:SourceIp': '0.0.0.0/0' } } }));
-  t.true(judge({ Condition: { NotIpAddress: { 'aws:SourceIp': '10.0.0.0/8' } } }));
-  t.false(judge({ Condition: { IpAddress: { 'aws:SourceIp': '10.0.0.0/8' } } }));
-  t.false(judge({ Principal: { AWS: 'p2' } }));
-  t.false(judge({ Effect: 'Deny' }));
 });
 
 test('policy pattern: stars and marks, in time that no pattern can blow up', (t) => {

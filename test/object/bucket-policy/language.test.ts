@@ -3,7 +3,7 @@ import test from 'ava';
 import { isKnownAction } from '../../../agent/object/bucket-policy/actions.ts';
 import { conditionHolds, parseCondition } from '../../../agent/object/bucket-policy/condition.ts';
 import { decidePolicy } from '../../../agent/object/bucket-policy/decide.ts';
-import { isPublic, parsePolicy } from '../../../agent/object/bucket-policy/document.ts';
+import { parsePolicy } from '../../../agent/object/bucket-policy/document.ts';
 import { factsOf, isKnownFact } from '../../../agent/object/bucket-policy/facts.ts';
 import { fakePrincipal } from '../../fake/http.ts';
 import { noon, noonMs } from '../outline.ts';
@@ -150,15 +150,4 @@ test('a policy that is refused says which part is wrong', (t) => {
     [{ Resource: '*arn:' }, /invalid resource/],
   ])
     t.throws(() => parsePolicy(policy({ Principal: undefined, ...statement })), { message });
-});
-
-test('only a condition that strangers cannot meet keeps a policy from being public', (t) => {
-  const parsed = (Condition) => parsePolicy(policy({ Condition }), 'b');
-  for (const key of ['aws:userid', 'aws:username', 'aws:PrincipalAccount']) {
-    const narrow = parsed({ StringEquals: { [key]: 'a', 'aws:Referer': 'r' } });
-    t.false(isPublic(narrow));
-    t.true(isPublic([...narrow, ...parsed({})]));
-    t.true(isPublic(parsed({ StringLike: { [key]: ['a', '*'] } })));
-    t.true(isPublic(parsed({ StringEqualsIfExists: { [key]: 'a' } })));
-  }
 });
