@@ -1,6 +1,7 @@
 /**
  * One cluster of 3 to 7 whole agents, or 10. Tenants and an operator call the real routes while hosts fail or are sick. Then health
- * must turn green by itself, one more host fails, and at last everything is deleted. docs/design/simulator.md has the laws.
+ * must turn green by itself, one more host fails, and at last everything is deleted. Some runs have up to 9 hosts in rooms, and lose
+ * a whole room instead. docs/design/simulator.md has the laws.
  */
 
 import { secondMs } from '../../../proto/units.ts';
@@ -31,8 +32,11 @@ import { addCompany, checkPeople, peopleActions } from '../whole/workload/people
 import { bindAll, unlockActions } from '../whole/workload/unlock.ts';
 import { addProvider, checkVisitors, visitorActions } from '../whole/workload/visitors.ts';
 import { work } from '../whole/workload/workers.ts';
+import { loseRoom } from '../whole/zones/episodes.ts';
+import { drawRooms, hasThreeRooms } from '../whole/zones/rooms.ts';
 
 const [providerSalt, lanSalt, deviceSalt, overlaySalt, unlockSalt] = [0x01dc, 0x1a9, 0x9c1, 0x3e6, 0x7a9];
+const zoneSalt = 0x20e;
 
 const drawShapes = (random, seed) => {
   const count = random.pick([3, 3, 3, 3, 3, 3, 3, 3, 4, 4, 4, 5, 5, 6, 7]);
@@ -82,6 +86,8 @@ export const cloudScenario = ({
   deviceShare = 0.25,
   overlayShare = 0.25,
   unlockShare = 0.25,
+  zoneShare = 0,
+  zoneFocus = {},
 } = {}): Scenario => ({
   name: 'cloud',
   eventsMax: 20_000_000,
@@ -89,7 +95,10 @@ export const cloudScenario = ({
     runCloud(world, async (cloud) => {
       const random = world.random.fork();
       cloud.hasLan = prng(world.seed ^ lanSalt).chance(lanShare);
-      const site = await buildSite(cloud, 'a', drawShapes(random, world.seed));
+      const forZones = prng(world.seed ^ zoneSalt);
+      const hasRooms = forZones.chance(zoneShare) && world.seed % 25 !== 24;
+      const shapes = hasRooms ? drawRooms(forZones, zoneFocus.sizes) : drawShapes(random, world.seed);
+      const site = await buildSite(cloud, 'a', shapes);
       cloud.site = site;
       await populate(cloud, random);
       if (random.chance(companyShare))
@@ -120,7 +129,8 @@ export const cloudScenario = ({
             work(cloud, unlockActions, { restMs: 15 * secondMs, isOver: () => isOver, own: forUnlock }),
         ]),
       );
-      await cloud.sleep(busyMs);
+      // A run with rooms has more hosts, and spends its time at the end.
+      await cloud.sleep(hasRooms ? busyMs / 5 : busyMs);
       isOver = true;
       endFaults();
       world.tell('the faults have ended');
@@ -138,7 +148,9 @@ export const cloudScenario = ({
       if (cloud.overlay) await checkOverlay(cloud);
       if (isEncrypted) await checkBindings(cloud);
       const isRedundant = !details.some(({ code }) => isAboutShape(site, code));
-      const localId = isRedundant && (await failOneHost(cloud, random, ids));
+      const losesRoom = hasRooms && hasThreeRooms(site);
+      if (losesRoom) await loseRoom(cloud, forZones, isExcused, zoneFocus);
+      const localId = isRedundant && !losesRoom && (await failOneHost(cloud, random, ids));
       await site.untilGreen(isExcused);
       if (localId) await removeLocalServer(cloud, localId);
       if (cloud.company) await checkPeople(cloud);

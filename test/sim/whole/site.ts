@@ -82,8 +82,8 @@ export const newSite = (cloud: Cloud, name: string) => {
     capacity,
     zone,
   });
-  const newHost = ({ capacity }) =>
-    Object.assign(newBox(cloud, `${name}${++hostCount}`), { stores: capacity !== '0' });
+  const newHost = ({ capacity, zone }) =>
+    Object.assign(newBox(cloud, `${name}${++hostCount}`), { stores: capacity !== '0', zone });
 
   const site = {
     name,

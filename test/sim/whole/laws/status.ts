@@ -26,7 +26,8 @@ export const watchStatus = async (cloud) => {
   const activeSince = new Map();
   for (const { world } = cloud; ; await cloud.sleep(lookEveryMs))
     for (const { id } of serversOf(cloud)) {
-      const shown = silentMs(cloud, id) > lookEveryMs && cloud.faults.size <= 1 && (await show(cloud, id));
+      const isSilent = silentMs(cloud, id) > lookEveryMs && !cloud.areGuestsIdle;
+      const shown = isSilent && cloud.faults.size <= 1 && (await show(cloud, id));
       const state =
         isActive(shown) && `${cloud.era} ${cloud.boots.get(id)} ${hostOf(shown)} ${cloud.faultsChangedMs}`;
       if (!state || activeSince.get(id)?.state !== state) activeSince.set(id, { state, atMs: world.nowMs() });

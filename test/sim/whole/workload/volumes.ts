@@ -63,7 +63,7 @@ export const serve = async ({ cloud, random }, volume, forMs, box = random.pick(
       world.nowMs() < endMs && isWanted();
       await cloud.sleep(random.between(200, 2_000))
     )
-      await records.write(volume.id, device, isWanted);
+      if (!cloud.areGuestsIdle) await records.write(volume.id, device, isWanted);
   };
   const failed = (thrown) => thrown instanceof ShoalError || thrown.code === 'EROFS' || world.fail(thrown);
   // An operator ends a command that hangs.
