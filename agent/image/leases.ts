@@ -4,6 +4,7 @@
  */
 import { ShoalError } from '../../proto/error.ts';
 import { newUuid, type Uuid } from '../../proto/ids.ts';
+import { openLease } from '../flow/lease.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import { startReconciler } from '../runtime/reconciler.ts';
 import { noImage } from './access.ts';
@@ -39,80 +40,55 @@ const lost = (id: Uuid): ShoalError =>
     `Image ${id} could not be found after upload. The image may have been deleted during the upload, cleaning up the chunks uploaded.`,
   );
 
-export const openLeases = (parts: {
-  readonly runtime: Runtime;
-  readonly update: UpdateRow;
-  readonly garbage: Garbage;
-}) => {
-  const { runtime, update, garbage } = parts;
-  const { clock } = runtime;
-  const log = runtime.log.with({ part: 'image' });
+/** `work` ends with a commit. Throws NOT_FOUND, and what `begin` and `work` throw. */
+export const openLeases =
+  ({ runtime, update, garbage }: Readonly<{ runtime: Runtime; update: UpdateRow; garbage: Garbage }>) =>
+  async (request: LeaseRequest, work: (held: Held) => Promise<ImageRow>): Promise<ImageRow> => {
+    const { id, name, stores } = request;
+    const entry: Lease = { id: newUuid(), renewedAtMs: runtime.clock.wallMs(), ...(stores && { stores }) };
+    const change = (next: (row: ImageRow) => ImageRow | undefined) => update(id, (old) => next(old) ?? old);
+    const lease = openLease<ImageRow>(change, (row) => row?.[name]?.id, entry.id);
+    const row = await change((old) => {
+      if (old.status === 'deleted') throw noImage(id);
+      return lease.holds(old) ? old : { ...request.begin(old), [name]: entry };
+    });
+    if (!row) throw noImage(id);
 
-  /** Renews until it is disposed. Its signal aborts when the lease is lost. */
-  const keepAlive = ({ id, name }: LeaseRequest, lease: Lease) => {
+    const commit: Held['commit'] = async (next) => {
+      // A change whose answer was lost runs again, and then finds the lease ended.
+      const after = await lease.change((old) => ({
+        ...next(old),
+        [name]: null,
+        committed: { ...old.committed, [name]: entry.id },
+      }));
+      if (after?.committed?.[name] !== entry.id) throw lost(id);
+      await garbage.collect(after);
+      return after;
+    };
     const stop = new AbortController();
     const renew = async (): Promise<void> => {
-      const renewed = { ...lease, renewedAtMs: clock.wallMs() };
-      const row = await update(id, (old) => (old[name]?.id === lease.id ? { ...old, [name]: renewed } : old));
-      if (row?.[name]?.id !== lease.id) stop.abort(lost(id));
+      const renewed = { ...entry, renewedAtMs: runtime.clock.wallMs() };
+      if (!lease.holds(await lease.change((old) => ({ ...old, [name]: renewed })))) stop.abort(lost(id));
     };
     const renewal = startReconciler(
       { runtime, reconcile: renew },
       { name: 'image lease', periodMs: uploadRenewMs, firstAfterMs: uploadRenewMs, backoffPeriodsMax: 1 },
     );
-    return {
-      signal: stop.signal,
-      [Symbol.dispose]() {
+    const signal = AbortSignal.any([request.signal, stop.signal]);
+    try {
+      return await work({ row, key: keyOf(id, entry.id), signal, commit }).finally(() => {
         stop.abort(new ShoalError('ABORTED', 'The work on the image is over'));
         void renewal.stop();
-      },
-    };
-  };
-
-  /** After a missed quorum the commit may stand all the same, so only the register's answer frees any bytes. */
-  const giveUp = async ({ id, name }: LeaseRequest, lease: Lease): Promise<void> => {
-    try {
-      const row = await update(id, (old) => (old[name]?.id === lease.id ? withoutLease(old, name) : old));
-      await garbage.collect(row, leasedBlobs(id, lease));
-    } catch (thrown) {
-      log.warn('lease not ended, it will expire', { id, error: String(thrown) });
-    }
-  };
-
-  const commit = async ({ id, name }: LeaseRequest, lease: Lease, next: (row: ImageRow) => ImageRow) => {
-    const row = await update(id, (old) => {
-      // A change whose answer was lost runs again.
-      if (old.committed?.[name] === lease.id) return old;
-      if (old[name]?.id !== lease.id) throw lost(id);
-      return { ...next(old), [name]: null, committed: { ...old.committed, [name]: lease.id } };
-    });
-    if (!row) throw lost(id);
-    await garbage.collect(row);
-    return row;
-  };
-
-  /** `work` ends with a commit. Throws NOT_FOUND, and what `begin` and `work` throw. */
-  return async (request: LeaseRequest, work: (held: Held) => Promise<ImageRow>): Promise<ImageRow> => {
-    const { id, name, stores } = request;
-    const lease: Lease = { id: newUuid(), renewedAtMs: clock.wallMs(), ...(stores && { stores }) };
-    const row = await update(id, (old) => {
-      if (old.status === 'deleted') throw noImage(id);
-      return old[name]?.id === lease.id ? old : { ...request.begin(old), [name]: lease };
-    });
-    if (!row) throw noImage(id);
-    try {
-      using alive = keepAlive(request, lease);
-      return await work({
-        row,
-        key: keyOf(id, lease.id),
-        signal: AbortSignal.any([request.signal, alive.signal]),
-        commit: (next) => commit(request, lease, next),
       });
     } catch (thrown) {
-      await giveUp(request, lease);
+      // After a missed quorum the commit may stand all the same, so only the register's answer frees any bytes.
+      try {
+        await garbage.collect(await lease.change((old) => withoutLease(old, name)), leasedBlobs(id, entry));
+      } catch (error) {
+        runtime.log.warn('lease not ended, it will expire', { part: 'image', id, error: String(error) });
+      }
       throw thrown;
     }
   };
-};
 
 export type WithLease = ReturnType<typeof openLeases>;

@@ -8,6 +8,7 @@
 import { ShoalError } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import type { RestoreNote } from '../../../proto/restore.ts';
+import { openLease } from '../../flow/lease.ts';
 import type { Duty } from '../../membership/duty.ts';
 import type { Formats } from '../../membership/formats.ts';
 import { featureRegisters } from '../../table/feature-registers.ts';
@@ -116,6 +117,11 @@ export const nextPhase = ({ epoch }: StandbyState, phase: StandbyState['phase'])
   fetchedBytes: 0,
 });
 
+const holderOf = (state: Partial<StandbyState> | undefined): string => `${state?.epoch} ${state?.worker}`;
+const lost = (): never => {
+  throw new ShoalError('CONTENDED', 'Another host has taken over the work of the standby');
+};
+
 export const openStandbyRecords = (
   tables: Pick<Tables, 'registers'>,
   formats: Pick<Formats, 'has' | 'require'>,
@@ -131,19 +137,6 @@ export const openStandbyRecords = (
     table.change('standby', '', next);
   /** Of this agent's claim. An earlier agent of this host may still have had writes under way. */
   let ownEpoch: number | undefined;
-
-  const claimOf = (state: StandbyState): Claim => {
-    const own = (current: StandbyState | undefined): StandbyState => {
-      if (current?.epoch === state.epoch) return current;
-      throw new ShoalError('CONTENDED', 'Another host has taken over the work of the standby');
-    };
-    return {
-      state,
-      confirm: async () => own(await get()),
-      change: async (changes) =>
-        (await change((current) => ({ ...own(current), ...changes }))) as StandbyState,
-    };
-  };
 
   return {
     get,
@@ -204,15 +197,18 @@ export const openStandbyRecords = (
       });
     },
     async claim(seen, self, duty) {
-      if (seen.epoch === ownEpoch) return claimOf(seen);
-      if (!duty.mayClaim(seen.worker)) return undefined;
-      const epoch = seen.epoch + 1;
-      const state = await change((current) =>
-        current?.epoch === seen.epoch ? { ...current, worker: self, epoch } : current,
-      );
-      if (state?.epoch !== epoch || state.worker !== self) return undefined;
-      ownEpoch = epoch;
-      return claimOf(state);
+      const isOwn = seen.epoch === ownEpoch;
+      if (!isOwn && !duty.mayClaim(seen.worker)) return undefined;
+      const own = { worker: self, epoch: isOwn ? seen.epoch : seen.epoch + 1 };
+      const lease = openLease<StandbyState>(change, holderOf, holderOf(own));
+      const state = isOwn ? seen : await lease.take(seen, (now) => now && { ...now, ...own });
+      if (!lease.holds(state)) return undefined;
+      ownEpoch = own.epoch;
+      return {
+        state,
+        confirm: () => get().then((now) => (lease.holds(now) ? now : lost())),
+        change: async (changes) => (await lease.change((now) => ({ ...now, ...changes }), lost)) ?? lost(),
+      };
     },
   };
 };

@@ -12,6 +12,7 @@ import { type CheckResult, clusterFinding } from '../../../proto/finding.ts';
 import { dayMs, hourMs, minuteMs, secondMs } from '../../../proto/units.ts';
 import { deadline } from '../../base/deadline.ts';
 import { orAbort } from '../../base/or-abort.ts';
+import { openLease } from '../../flow/lease.ts';
 import { type DutyMembers, openDuty } from '../../membership/duty.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import type { Registers } from '../../table/port.ts';
@@ -95,6 +96,8 @@ const [duePeriodMs, periodMs] = [5 * secondMs, minuteMs];
 const failureCharsMax = 400;
 const key = ['cluster', 'certificate'] as const;
 
+const turnOf = (state: AcmeState | undefined): string | undefined => state?.turn.id;
+
 const validityOf = ({ cert }: KeyPair): { readonly endMs: number; readonly lifeMs: number } => {
   const { validFromDate, validToDate } = new X509Certificate(cert);
   return { endMs: validToDate.getTime(), lifeMs: validToDate.getTime() - validFromDate.getTime() };
@@ -128,7 +131,7 @@ export const openRenewal = (parts: RenewalParts): Renewal => {
   let turnSeenMs = 0;
 
   const note = async (state: AcmeState | undefined): Promise<void> => {
-    if (state?.turn.id !== known?.turn.id) turnSeenMs = clock.monotonicMs();
+    if (turnOf(state) !== turnOf(known)) turnSeenMs = clock.monotonicMs();
     known = state;
     if (state?.issued) await install(state.issued);
   };
@@ -138,9 +141,6 @@ export const openRenewal = (parts: RenewalParts): Renewal => {
     subject,
     waitMs,
   });
-  /** Changes nothing once another turn has begun. */
-  const during = (turn: Turn, next: (state: AcmeState) => AcmeState): Promise<AcmeState | undefined> =>
-    states.change(...key, (state) => (state?.turn.id === turn.id ? next(state) : state));
 
   const mayBegin = (subject: string): boolean => {
     if (!known) return true;
@@ -160,15 +160,14 @@ export const openRenewal = (parts: RenewalParts): Renewal => {
     const owner = JSON.stringify([wanted.directory, wanted.email, wanted.generation]);
     const isKept = before && isSameButForEmail(before.account.subject, owner);
     const account = { subject: owner, key: isKept ? before.account.key : newAccountKey() };
-    const begun = await states.change(...key, (state) =>
-      state?.turn.id === before?.turn.id ? { ...state, account, turn } : state,
-    );
-    if (begun?.turn.id !== turn.id) return note(begun);
+    const lease = openLease<AcmeState>((next) => states.change(...key, next), turnOf, turn.id);
+    const begun = await lease.take(before, (state) => ({ ...state, account, turn }));
+    if (!lease.holds(begun)) return note(begun);
 
     let isChallenged = false;
     const publish = async (token: string, answer: string): Promise<void> => {
       isChallenged = true;
-      await during(turn, (state) => ({
+      await lease.change((state) => ({
         ...state,
         turn: { ...turn, challenges: [...(state.turn.challenges ?? []), [token, answer]] },
       }));
@@ -204,7 +203,7 @@ export const openRenewal = (parts: RenewalParts): Renewal => {
       // At once, because each try costs minutes and counts towards the server's limits.
       duty.passOn();
     }
-    await note(await during(turn, (state) => ({ ...state, ...outcome })));
+    await note(await lease.change((state) => ({ ...state, ...outcome })));
   };
 
   const nowMs = (): number => clock.agreement?.agreedMs() ?? clock.wallMs();

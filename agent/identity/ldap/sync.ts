@@ -6,6 +6,7 @@
 import { type CheckResult, clusterFinding } from '../../../proto/finding.ts';
 import { deadline } from '../../base/deadline.ts';
 import { mapLimit } from '../../base/map-limit.ts';
+import { openLease } from '../../flow/lease.ts';
 import { watchRecord } from '../../membership/bulletin.ts';
 import { type Duty, type DutyMembers, openDuty } from '../../membership/duty.ts';
 import type { Runtime } from '../../runtime/ports.ts';
@@ -48,6 +49,7 @@ export interface Sync {
 }
 
 const partition = 'all';
+const turnOf = (state: State | undefined): string | undefined => state?.turn;
 
 export const openSync = (runtime: Runtime, tables: Tables, parts: PassParts, members?: DutyMembers): Sync => {
   const { clock } = runtime;
@@ -78,11 +80,10 @@ export const openSync = (runtime: Runtime, tables: Tables, parts: PassParts, mem
   const takeTurn = async (domainId: string, seen: State, stopping: AbortSignal): Promise<void> => {
     const turn = newTurn();
     using limit = deadline('finish the pass', ldapPassMs, stopping, runtime.timers.after);
-    const begun = await states.change(partition, domainId, (state) =>
-      state?.turn === seen.turn ? { ...state, turn, isRunning: true, isDue: false } : state,
-    );
+    const lease = openLease<State>((next) => states.change(partition, domainId, next), turnOf, turn);
+    const begun = await lease.take(seen, (old) => old && { ...old, turn, isRunning: true, isDue: false });
     note(domainId, begun);
-    if (begun?.turn !== turn) return;
+    if (!lease.holds(begun)) return;
 
     let { outage, last, withheld } = begun;
     let [isRemoved, hasMore, isDone] = [false, false, false];
@@ -104,8 +105,7 @@ export const openSync = (runtime: Runtime, tables: Tables, parts: PassParts, mem
       }
     }
     const next = newTurn();
-    const ended = await states.change(partition, domainId, (state) => {
-      if (state?.turn !== turn) return state;
+    const ended = await lease.change((state) => {
       if (isRemoved && !state.isDue) return undefined;
       return {
         turn: next,
