@@ -7,6 +7,7 @@
 import type { HostId } from '../../proto/ids.ts';
 import type { Members } from '../membership/port.ts';
 import { rendezvousOrder, seedOf } from '../ring/rendezvous.ts';
+import { parsePlace } from '../ring/zone.ts';
 import type { Clock } from '../runtime/ports.ts';
 import { holderCandidatesMax, holderLostMs, holdersPerLog } from './limits.ts';
 
@@ -17,10 +18,22 @@ const sharedLevels = (a: string, b: string): number => {
   return differs < 0 ? left.length : differs;
 };
 
+/** From this many zones up, the cluster must survive the loss of one. */
+const zonesMin = 3;
+
+/** The first hosts in the author's order. If the loss of one zone could take all of them, also the first from another. */
+const candidatesOf = (author: HostId, zones: ReadonlyMap<HostId, string>): HostId[] => {
+  const others = [...zones.keys()].filter((host) => host !== author);
+  const order = rendezvousOrder(others, seedOf(author).first);
+  const zoneOf = (host: HostId): string => parsePlace(zones.get(host) ?? '').zone;
+  const hasZones = new Set(zones.keys().map(zoneOf)).size >= zonesMin;
+  const outsider = hasZones ? order.find((host) => zoneOf(host) !== zoneOf(order[0] ?? host)) : undefined;
+  return order.filter((host, at) => at < holderCandidatesMax || host === outsider);
+};
+
 /** `zones` has the zone of each host that can hold logs. The author need not be among them. */
 export const chooseHolders = (author: HostId, zones: ReadonlyMap<HostId, string>): HostId[] => {
-  const others = [...zones.keys()].filter((host) => host !== author);
-  let candidates = rendezvousOrder(others, seedOf(author).first).slice(0, holderCandidatesMax);
+  let candidates = candidatesOf(author, zones);
   const holders = zones.has(author) ? [author] : [];
   const overlap = (host: HostId): number =>
     Math.max(0, ...holders.map((holder) => sharedLevels(zones.get(host) ?? '', zones.get(holder) ?? '')));

@@ -67,7 +67,7 @@ export const connectionFarewellMs = 50;
 
 /** Hosts that keep a log, its author included. */
 export const holdersPerLog = 3;
-/** Other zones are sought among this many hosts only. Otherwise a zone of one host would get every log. */
+/** Holders are sought among this many hosts. Otherwise the only host of a second zone would get every log. */
 export const holderCandidatesMax = 16;
 /** A holder that is unreachable for this long is replaced, as an owner of data is. */
 export const holderLostMs = 10 * minuteMs;

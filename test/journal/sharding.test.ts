@@ -192,3 +192,8 @@ test('holders: they are in different zones, and no host of 300 gets many logs', 
   const lopsided = zonesOf(300, (at) => (at === 0 ? 'alone' : 'rest'));
   t.true(loadOf(holdersIn(lopsided)).get(hostId(0)).length <= 32);
 });
+
+test('holders: with three zones, no log is in one alone, however small the others are', (t) => {
+  const zones = zonesOf(100, (at) => (at < 2 ? `small${at}` : `large/rack${at % 5}`));
+  for (const holders of holdersIn(zones)) t.true(holders.some((host) => zones.get(host).startsWith('small')));
+});

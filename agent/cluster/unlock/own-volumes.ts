@@ -7,6 +7,7 @@ import { secondMs } from '../../../proto/units.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Rpc } from '../../peer/port.ts';
 import type { Roster } from '../../peer/roster/roster.ts';
+import { parsePlace } from '../../ring/zone.ts';
 import { withHostNames } from '../wording.ts';
 import { type BindingParts, readBinding, rebind, secretsFile, settle, unbind } from './binding.ts';
 import { areEnough, candidatesOf, choosePeers, type Peer, peersMax, type Sighting } from './peers.ts';
@@ -37,6 +38,7 @@ export const candidates = ({ members, roster }: VolumeParts, bound: readonly Pee
     members.self,
     roster.list().map(({ hostId }) => hostId),
     bound,
+    (id) => parsePlace(members.get(id)?.card?.zone ?? id).zone,
   );
 
 const lookAt = async (parts: VolumeParts, hostId: HostId, held: Peer | undefined): Promise<Sighting> => {

@@ -30,14 +30,24 @@ export interface Sighting {
 /** With the host itself, a majority. */
 export const thresholdOf = (peerCount: number): number => Math.ceil(peerCount / 2);
 
-/** The hosts that follow `self` in the circle of ids, so that each serves as many as it asks. Then its present peers. */
+/** Among a host and its peers. It then unlocks without any one zone, and not with its own alone. */
+const hostsPerZoneMax = peersMax - thresholdOf(peersMax);
+
+/**
+ * The hosts that follow `self` in the circle of ids, so that each serves about as many as it asks. Those of a zone that has its
+ * share already come last. Then its present peers.
+ */
 export const candidatesOf = <Id extends string>(
   self: Id,
   roster: readonly Id[],
   bound: readonly Peer[],
+  zoneOf: (id: Id) => string,
 ): Id[] => {
   const sorted = roster.toSorted();
-  return [...sorted.filter((id) => id > self), ...sorted.filter((id) => id < self)].filter(
+  const circle = [...sorted.filter((id) => id > self), ...sorted.filter((id) => id < self)];
+  const zones = [...Map.groupBy([self, ...circle], zoneOf).values()];
+  const surplus = new Set(zones.flatMap((ids) => ids.slice(hostsPerZoneMax)));
+  return [...circle.filter((id) => !surplus.has(id)), ...circle.filter((id) => surplus.has(id))].filter(
     (id, at) => at < 2 * peersMax || bound.some(({ hostId }) => hostId === id),
   );
 };

@@ -22,6 +22,26 @@ test('unlock: a host needs half of its peers, and has at most six in a cluster o
   }
 });
 
+test('unlock: a host unlocks without any one zone, and not with its own alone', async (t) => {
+  for (const rooms of ['aaaabbbbc', 'aaaaaabbbc', 'aaaaaaaaaaaaaaabbbbbbbbbbbbbbbc']) {
+    const rig = await bound(rooms.length);
+    for (const [at, host] of rig.hosts.entries()) host.card = { zone: `${rooms[at]}/rack${at}` };
+    await rig.followAll();
+    for (const lost of 'abc') {
+      const left = rig.hosts.filter((_, at) => rooms[at] !== lost);
+      const stolen = rig.hosts.filter((host) => !left.includes(host));
+      t.false(
+        stolen.some((host) => unlocksWith(host, stolen)),
+        `${lost} of ${rooms} alone`,
+      );
+      t.true(
+        left.every((host) => unlocksWith(host, left)),
+        `${rooms} without ${lost}`,
+      );
+    }
+  }
+});
+
 test('unlock: a refused command leaves no slot and no key', async (t) => {
   const refusals = {
     'does not open chunks': ([a]) => (a.volumes[1].slots[0] = 'another'),
