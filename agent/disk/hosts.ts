@@ -1,4 +1,4 @@
-/** Where logs go: to reachable hosts of the newest layout, in different zones where possible. */
+/** Where logs go: to reachable hosts of the newest layout, spread as its partitions are. */
 
 import type { HostId } from '../../proto/ids.ts';
 import { derived } from '../membership/derived.ts';
@@ -7,7 +7,9 @@ import type { Members } from '../membership/port.ts';
 import { areChunkDisksFull } from '../membership/storage-room.ts';
 import type { Roster } from '../peer/roster/roster.ts';
 import type { OwnRing } from '../ring/open-ring.ts';
+import { parsePlace, spreadCaps } from '../ring/zone.ts';
 import type { AgentHosts } from './parts.ts';
+import type { Spread } from './spread.ts';
 
 /** Hosts that are considered for one log. */
 const candidatesMax = 12;
@@ -22,19 +24,17 @@ export const openHosts = ({
   readonly roster: Pick<Roster, 'has' | 'list'>;
 }): AgentHosts => {
   const { self } = ring;
-  let layout = { version: -1, hosts: new Set<string>() };
-  const isInLayout = (host: HostId): boolean => {
-    if (layout.version !== ring.newest)
-      layout = { version: ring.newest, hosts: new Set(ring.describe().members.map(({ hostId }) => hostId)) };
-    return layout.hosts.has(host);
+  let newest = { version: -1, zones: new Map<HostId, string>(), caps: { perZone: 1, perRack: 1 } };
+  const layout = (): typeof newest => {
+    if (newest.version === ring.newest) return newest;
+    const { members: owners, replicas } = ring.describe();
+    const places = owners.flatMap(({ zone, capacityBytes }) => (capacityBytes > 0 ? parsePlace(zone) : []));
+    const zones = new Map(owners.map(({ hostId, zone }) => [hostId, zone]));
+    newest = { version: ring.newest, zones, caps: spreadCaps(places, Math.max(1, replicas)) };
+    return newest;
   };
-  const isLeaving = (host: HostId): boolean => !isInLayout(host);
-  const zoneOf = (host: HostId): string | undefined => members.get(host)?.card?.zone;
-  const newZonesFirst = (hosts: readonly HostId[]): HostId[] => {
-    const zones = new Set([zoneOf(self)]);
-    const first = hosts.filter((host) => !zones.has(zoneOf(host)) && zones.add(zoneOf(host)));
-    return [...first, ...hosts.filter((host) => !first.includes(host))];
-  };
+  const isLeaving = (host: HostId): boolean => !layout().zones.has(host);
+  const zoneOf = (host: HostId): string => layout().zones.get(host) ?? members.get(host)?.card?.zone ?? host;
   let ringChanges = 0;
   ring.onChange(() => {
     ringChanges += 1;
@@ -45,6 +45,13 @@ export const openHosts = ({
       layoutOf(),
       ...members.list().map(({ hostId }) => `${hostId} ${members.isReachable(hostId)} ${zoneOf(hostId)}`),
     ].join();
+  const spreadOf = (): Spread => ({
+    ...layout().caps,
+    zones: Object.fromEntries([
+      ...members.list().map(({ hostId }) => [hostId, zoneOf(hostId)]),
+      ...layout().zones,
+    ]),
+  });
   return {
     self,
     isLeaving,
@@ -60,11 +67,12 @@ export const openHosts = ({
         (host) => host !== self && members.isReachable(host),
       );
       return {
-        others: [...newZonesFirst(usable.filter((host) => !isLeaving(host))), ...usable.filter(isLeaving)],
+        others: [...usable.filter((host) => !isLeaving(host)), ...usable.filter(isLeaving)],
         copies: set?.owners.length ?? 1,
         quorum: set?.quorum ?? 1,
       };
     },
+    spread: derived(members, spreadOf, layoutOf),
     placementBasis: derived(members, basisOf, layoutOf),
     leads: (key) =>
       firstAble(

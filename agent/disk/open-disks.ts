@@ -1,6 +1,5 @@
 /** Puts the agent's side of replicated disks together. The simulator passes its own disk processes. */
 
-import { type CheckResult, hostFinding } from '../../proto/finding.ts';
 import { toHex } from '../base/bytes.ts';
 import { gate } from '../chunk/pacing/gate.ts';
 import type { ContentStore, SingleChunks } from '../chunk/port.ts';
@@ -12,12 +11,13 @@ import type { Tables } from '../table/port.ts';
 import { openCalls } from './calls.ts';
 import { openCatalog } from './catalog.ts';
 import type { Cipher } from './cipher.ts';
+import { exportFindings, logFindings } from './findings.ts';
 import type { ReadImageChunk } from './image/chunk-cache.ts';
 import { compactionsMax, type DiskSettings, defaultDiskSettings } from './limits.ts';
 import { openWaitingLogs, type WaitingLogs } from './log/waiting-logs.ts';
 import { claimKind, openInventory } from './pack/inventory.ts';
 import type { AgentHosts, Parts } from './parts.ts';
-import type { Disks } from './port.ts';
+import type { DiskFinding, Disks } from './port.ts';
 import type { TakePack } from './process/handover.ts';
 import { openProcesses } from './process/processes.ts';
 import { relayRequests, serveRelay } from './process/relay.ts';
@@ -47,8 +47,8 @@ export interface DiskWorld extends StoreOptions {
 
 export interface OpenDisks extends Disks, WaitingLogs {
   /** One finding for each disk or disk process that needs an operator's attention. */
-  problems(): CheckResult[];
-  /** Resolves when no log of this host's disks has a copy on a host outside the layout, or a smaller quorum than it. */
+  problems(): DiskFinding[];
+  /** Resolves when the logs of this host's disks have the hosts, the spread and the quorum that the newest layout asks for. */
   moveLogs(signal: AbortSignal): Promise<void>;
   /** As after an upgrade: one at a time, and each after its logs are compacted. */
   replaceProcesses(): Promise<void>;
@@ -114,15 +114,8 @@ export const openDisks = async (
     moveLogs: processes.moveLogs,
     replaceProcesses: () => processes.replace(),
     problems: () => [
-      ...processes
-        .exports()
-        .filter(({ state }) => state === 'stalled' || state === 'full')
-        .map(({ diskId, writer, state, reason }) =>
-          hostFinding(
-            state === 'full' ? 'VOLUME_OUT_OF_SPACE' : 'VOLUME_STALLED',
-            `disk ${diskId} of ${writer.id} is ${state === 'full' ? 'paused' : state}. ${reason}`,
-          ),
-        ),
+      ...exportFindings(processes.exports()),
+      ...logFindings(hosts, processes.logs()),
       ...processes.problems(),
       ...janitor.problems(),
     ],

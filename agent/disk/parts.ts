@@ -7,6 +7,7 @@ import type { Calls } from './calls.ts';
 import type { Cipher } from './cipher.ts';
 import type { DiskSettings } from './limits.ts';
 import type { Records } from './record.ts';
+import type { Spread } from './spread.ts';
 import type { Store } from './store.ts';
 
 /** The cluster's hosts, as this one sees them now. */
@@ -20,6 +21,8 @@ export interface Hosts {
     readonly copies: number;
     readonly quorum: number;
   };
+  /** Undefined in a disk process whose agent is of a release before 0.12.0. */
+  spread(): Spread | undefined;
   isReachable(host: HostId): boolean;
   /** Out of the newest layout. A drained host that keeps its replica is not. */
   isLeaving(host: HostId): boolean;
@@ -33,7 +36,7 @@ export interface Hosts {
 
 /** As the agent sees them. */
 export interface AgentHosts extends Hosts {
-  /** While this stays the same, so do the placement of every disk, and which hosts are reachable or leaving. */
+  /** While this stays the same, so do the placement of every disk, the spread, and which hosts are reachable or leaving. */
   placementBasis(): string;
 }
 

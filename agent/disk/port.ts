@@ -6,6 +6,7 @@
  * Sizes and offsets are bytes. Disk sizes are multiples of `blockBytes`.
  */
 
+import type { CheckResult } from '../../proto/finding.ts';
 import type { HostId } from '../../proto/ids.ts';
 import type { DiskClass } from '../../proto/policy.ts';
 import type { Content, Piece } from '../chunk/port.ts';
@@ -89,6 +90,11 @@ export interface ExportRequest {
  *   guest, then `release`, and `export` again to boot it afresh.
  */
 export type ExportState = 'opening' | 'serving' | 'following' | 'stalled' | 'full' | 'lost';
+
+export interface DiskFinding extends CheckResult {
+  /** The disks that the text calls "disk ID". Health replaces that with their volumes and servers. */
+  readonly diskIds?: readonly string[];
+}
 
 export interface ExportStatus {
   readonly diskId: string;

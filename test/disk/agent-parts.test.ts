@@ -105,6 +105,7 @@ test('view: a process sees the hosts as its agent does, and can start no log of 
     all: () => all,
     isRemoved: is('removed'),
     isLeaving: is('leaving'),
+    spread() {},
     isReachable: (host) => host !== 'down',
     areFull: () => true,
     placementBasis: () => '',

@@ -1,10 +1,11 @@
 /** Where a log's copies go, when its bytes are sent, and when its guest has to wait. */
 import test from 'ava';
+import { logFindings } from '../../agent/disk/findings.ts';
 import { openHosts } from '../../agent/disk/hosts.ts';
 import { defaultDiskSettings, holdMs, sendDelayMs } from '../../agent/disk/limits.ts';
 import { openBacklog } from '../../agent/disk/log/backlog.ts';
 import { openFlushes } from '../../agent/disk/log/flushes.ts';
-import { createSegment, isMisplaced } from '../../agent/disk/log/placement.ts';
+import { createSegment, isMisplaced, mustMove } from '../../agent/disk/log/placement.ts';
 import { openReplicator } from '../../agent/disk/log/replicator.ts';
 import { withReserve } from '../../agent/disk/log/reserve.ts';
 import { openHolds } from '../../agent/disk/point/holds.ts';
@@ -20,15 +21,18 @@ const segmentOn = (hosts, quorum = 2) => ({
   copies: hosts.map((hostId) => ({ hostId, name: hostId })),
 });
 
-test('placement: other zones come first, leaving hosts last, and hosts that are down not at all', (t) => {
-  const zones = { self: 1, leaving: 4, near: 1, down: 5, far: 2, beside: 2, third: 3 };
+test('placement: leaving hosts come last, and hosts that are down not at all', (t) => {
+  const zones = { self: 'a/1', leaving: 'd', near: 'a/2', down: 'e', far: 'b', beside: 'b', third: 'c' };
   const all = Object.keys(zones);
   const ring = {
     self: 'self',
     newest: 1,
     onChange() {},
     describe: () => ({
-      members: all.filter((id) => id !== 'leaving' || ring.newest > 1).map((hostId) => ({ hostId })),
+      replicas: 3,
+      members: all
+        .filter((id) => id !== 'leaving' || ring.newest > 1)
+        .map((hostId) => ({ hostId, zone: zones[hostId], capacityBytes: 1 })),
     }),
     partitionOf: (key) => key,
     owners: (key) => [key, 'self'],
@@ -36,63 +40,91 @@ test('placement: other zones come first, leaving hosts last, and hosts that are 
     wideOwners: (key) => (key ? [{}, {}, { owners: all.slice(0, -1) }] : []),
   };
   const members = {
+    list: () => all.map((hostId) => ({ hostId })),
     get: (host) => ({ card: { zone: zones[host] } }),
     isReachable: (host) => host !== 'down' && host !== 'self',
   };
   const hosts = openHosts({ ring, members });
   t.deepEqual(hosts.placement('d'), {
-    others: ['far', 'third', 'near', 'beside', 'leaving'],
+    others: ['near', 'far', 'beside', 'third', 'leaving'],
     copies: 3,
     quorum: 2,
   });
+  t.deepEqual(hosts.spread(), { zones, perZone: 1, perRack: 1 });
   t.deepEqual(hosts.placement(''), { others: [], copies: 1, quorum: 1 });
   t.deepEqual([hosts.leads('down'), hosts.leads('far'), hosts.isReachable('self')], [true, false, true]);
   ring.newest = 2;
   t.is(hosts.placement('d').others[0], 'leaving');
 });
 
+/** `a2` is in another rack of the writer's zone, and `b2` in the rack of `b`. Other hosts have a zone each. */
+const spread = () => ({ zones: { a: 'a/1', a2: 'a/2', b: 'b/1', b2: 'b/1' }, perZone: 1, perRack: 1 });
+
 test('placement: a log moves only if it would then be on more or better hosts', (t) => {
-  for (const [remote, others, expected, quorum] of [
-    ['b c', 'd b c', false],
-    ['b c', 'b c', true, 1],
-    ['b down', 'b leaving', false],
-    ['b down', 'b c', true],
-    ['b leaving', 'b leaving', false],
-    ['b leaving', 'b c leaving', true],
-    ['b leaving', 'b', true],
+  for (const { remote, others, quorum = 2, moves, holdsLayout = false } of [
+    { remote: 'b c', others: 'd b c', moves: false },
+    { remote: 'b c', others: 'b c', quorum: 1, moves: true, holdsLayout: true },
+    { remote: 'b down', others: 'b leaving', moves: false },
+    { remote: 'b down', others: 'b c', moves: true },
+    { remote: 'b leaving', others: 'b leaving', moves: false, holdsLayout: true },
+    { remote: 'b leaving', others: 'b c leaving', moves: true, holdsLayout: true },
+    { remote: 'b leaving', others: 'b', moves: true, holdsLayout: true },
+    { remote: 'b', others: 'a2 b b2', moves: false },
+    { remote: 'b', others: 'a2 b b2 c', moves: true },
+    { remote: 'a2 b', others: 'a2 b c', moves: true, holdsLayout: true },
+    { remote: 'b b2', others: 'b b2', moves: true, holdsLayout: true },
   ]) {
     const hosts = {
+      self: 'a',
+      spread,
       placement: () => ({ others: others.split(' '), copies: 3, quorum: 2 }),
       isReachable: (host) => host !== 'down',
       isLeaving: (host) => host === 'leaving',
     };
-    t.is(
-      isMisplaced({ hosts }, 'd', segmentOn(['a', ...remote.split(' ')], quorum)),
-      expected,
-      `${remote} of ${others}`,
+    const place = { diskId: 'd', holders: ['a', ...remote.split(' ')], quorum };
+    const title = `${remote} of ${others}`;
+    t.deepEqual([isMisplaced(hosts, place), mustMove(hosts, place)], [moves, holdsLayout], title);
+    t.deepEqual(
+      logFindings(hosts, [place, place]).map(({ code, diskIds }) => [code, diskIds]),
+      moves ? [['LOGS_MOVING', ['d']]] : [],
     );
   }
 });
 
+const create = async (others, { avoid = [], caps = {} } = {}) => {
+  const dropped = [];
+  const answer = (host) => (host.length > 2 ? fail(host) : { name: host });
+  const parts = {
+    hosts: {
+      self: 'a',
+      spread: () => ({ ...spread(), ...caps }),
+      placement: () => ({ others, copies: 3, quorum: 2 }),
+    },
+    calls: { ask: async (host, method, { name }) => (method === 'drop' ? dropped.push(name) : answer(host)) },
+    copies: { create: () => 'a' },
+    cipher: { salted() {} },
+  };
+  return { outcome: await outcomeOf(() => createSegment(parts, {}, avoid)), dropped };
+};
+
 test('placement: a new segment passes over hosts that fail, and leaves no copy if it misses its quorum', async (t) => {
-  for (const [others, expected, drops] of [
+  for (const [others, outcome, dropped] of [
     [['x', 'b', 'c'], segmentOn([...'abc']), []],
     [['x', 'TIMEOUT'], segmentOn([...'ax']), []],
     [['TIMEOUT'], 'QUORUM_MISSED', ['a']],
     [['TIMEOUT', 'DISK_FULL'], 'DISK_FULL', ['a']],
-  ]) {
-    const dropped = [];
-    const create = (host) => (host.length > 1 ? fail(host) : { name: host });
-    const parts = {
-      hosts: { self: 'a', placement: () => ({ others, copies: 3, quorum: 2 }) },
-      calls: {
-        ask: async (host, method, { name }) => (method === 'drop' ? dropped.push(name) : create(host)),
-      },
-      copies: { create: () => 'a' },
-      cipher: { salted() {} },
-    };
-    t.deepEqual([await outcomeOf(() => createSegment(parts, {}, ['x'])), dropped], [expected, drops]);
-  }
+  ])
+    t.deepEqual(await create(others, { avoid: ['x'] }), { outcome, dropped });
+});
+
+test('placement: a new segment has fewer copies, or none, rather than a quorum in one zone', async (t) => {
+  const outcomeFor = async (...args) => (await create(...args)).outcome;
+  t.deepEqual(await outcomeFor(['a2', 'b', 'b2', 'c']), segmentOn([...'abc']));
+  t.deepEqual(await outcomeFor(['a2', 'b', 'b2']), segmentOn([...'ab']));
+  t.is(await outcomeFor(['a2', 'TIMEOUT']), 'QUORUM_MISSED');
+  const zones = { ...spread().zones, TIMEOUT: 'b/2' };
+  t.deepEqual(await outcomeFor(['TIMEOUT', 'b', 'c'], { caps: { zones } }), segmentOn([...'abc']));
+  t.deepEqual(await outcomeFor(['b', 'b2', 'a2'], { caps: { perZone: 2 } }), segmentOn(['a', 'b', 'a2']));
 });
 
 /** Lengths are in KiB. `sentIn` gives the appends to the other copy, with `!` for a sync. */

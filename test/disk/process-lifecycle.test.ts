@@ -55,6 +55,7 @@ const openAgent = async (t, diskIds, handlers = {}, launcher = {}) => {
       self: 'h',
       all: () => [],
       isLeaving() {},
+      spread() {},
       areFull() {},
       placement() {},
       placementBasis: () => '',

@@ -114,6 +114,7 @@ export const startRig = async (count = 3, settings = {}, chunkSettings = {}) => 
             isReachable,
             isLeaving: (other) => faults.leaving.has(other),
             isRemoved: () => false,
+            spread() {},
             areFull: () => faults.isKnownFull,
             leads: () => ids.find((other) => !down.has(other)) === self,
             placementBasis: () => [...down, '', ...faults.leaving].join(),

@@ -10,6 +10,7 @@ test('a view shares its lists with the last, but has a host as soon as the roste
     isRemoved: () => false,
     isReachable: (host) => host !== down,
     isLeaving: () => false,
+    spread() {},
     areFull: () => false,
     placementBasis: () => down,
   });

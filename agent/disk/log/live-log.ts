@@ -17,7 +17,7 @@ import { canWaitOut, retry } from '../retry.ts';
 import { openBacklog } from './backlog.ts';
 import type { EngineParts } from './engine-parts.ts';
 import { type Flushes, openFlushes } from './flushes.ts';
-import { createSegment, dropCopies, isMisplaced } from './placement.ts';
+import { createSegment, dropCopies, isMisplaced, placeOf } from './placement.ts';
 import { reserveShares, shareFor, withReserve } from './reserve.ts';
 import { openSegmentWriter, type SegmentWriter } from './segment-writer.ts';
 
@@ -124,7 +124,10 @@ export const openLiveLog = (
     if (firstWriteMs !== undefined && nowMs() - firstWriteMs >= settings.segmentAgeMs) return true;
     const failing = replicator.failing().length;
     if (segment.copies.length - failing < segment.quorum) return nowMs() - rolledMs >= tickMs;
-    return nowMs() - rolledMs >= settings.refreshEveryMs && (failing > 0 || isMisplaced(parts, id, segment));
+    return (
+      nowMs() - rolledMs >= settings.refreshEveryMs &&
+      (failing > 0 || isMisplaced(parts.hosts, placeOf(id, segment)))
+    );
   };
   const roll = async (): Promise<void> => {
     // While the register is out of reach, each attempt would leave empty copies behind.

@@ -15,10 +15,11 @@ import { serveAppends } from '../log/append.ts';
 import { openLogCopies, serveLogCopies } from '../log/copies.ts';
 import type { EngineParts } from '../log/engine-parts.ts';
 import type { LogFiles } from '../log/files.ts';
+import type { LiveLog } from '../log/live-log.ts';
+import { type LogPlace, mustMove, placeOf } from '../log/placement.ts';
 import type { Listen } from '../nbd/port.ts';
 import type { PackChunks } from '../pack/pack-reader.ts';
 import { startJanitor } from '../reclaim/janitor.ts';
-import type { Segment } from '../record.ts';
 import { openStore, type StoreOptions } from '../store.ts';
 import { borrowInventory, borrowRecords, type Relayed } from './agent-parts.ts';
 import type { Caller } from './channel.ts';
@@ -86,6 +87,9 @@ const slotRpc = (
   };
 };
 
+const placesOf = (log: LiveLog): LogPlace[] =>
+  log.segments.map(({ segment }) => placeOf(log.latest().id, segment));
+
 export const openEngine = async (world: EngineWorld, equipment: Equipment, setup: Setup): Promise<Engine> => {
   const { runtime, agent } = world;
   // An agent of an earlier release knows fewer settings.
@@ -127,7 +131,12 @@ export const openEngine = async (world: EngineWorld, equipment: Equipment, setup
   );
   const report = (): Report => {
     const findings = [...janitor.problems(), ...(equipment.problems?.() ?? [])];
-    return { exports: exports.exports(), findings, problems: findings.map(({ text }) => text) };
+    return {
+      exports: exports.exports(),
+      logs: logs().flatMap(placesOf),
+      findings,
+      problems: findings.map(({ text }) => text),
+    };
   };
   exports.onChange(world.changed);
 
@@ -138,11 +147,8 @@ export const openEngine = async (world: EngineWorld, equipment: Equipment, setup
     poke: janitor.poke,
     isIdle: () => exports.exports().length === 0 && copies.count() === 0,
     async moveLogs(signal) {
-      const mustMove = (diskId: string, { copies, quorum }: Segment): boolean =>
-        quorum < hosts.placement(diskId).quorum ||
-        copies.slice(1).some(({ hostId }) => hosts.isLeaving(hostId));
       for (const log of logs())
-        while (log.segments.some(({ segment }) => mustMove(log.latest().id, segment)))
+        while (placesOf(log).some((place) => mustMove(hosts, place)))
           await orAbort(log.checkpoint(true), signal);
     },
     async checkpoint(signal) {

@@ -1,13 +1,13 @@
 /** This host's disk processes as one: each call goes to the process of its disk. */
 
 import { ShoalError } from '../../../proto/error.ts';
-import type { CheckResult } from '../../../proto/finding.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import { secondMs } from '../../../proto/units.ts';
 import { orAbort } from '../../base/or-abort.ts';
 import { within } from '../../runtime/within.ts';
 import { callWaitMs } from '../limits.ts';
-import type { DiskExports, ExportStatus } from '../port.ts';
+import type { LogPlace } from '../log/placement.ts';
+import type { DiskExports, DiskFinding, ExportStatus } from '../port.ts';
 import { retry } from '../retry.ts';
 import { diskOfRequest, slotOf } from './slots.ts';
 import { type Attached, type Supervisor, type SupervisorParts, superviseSlot } from './supervisor.ts';
@@ -22,7 +22,8 @@ export interface Processes extends DiskExports {
   moveLogs(signal: AbortSignal): Promise<void>;
   /** Replaces the running processes one at a time. */
   replace(matches?: (attached: Attached) => boolean): Promise<void>;
-  problems(): CheckResult[];
+  logs(): LogPlace[];
+  problems(): DiskFinding[];
 }
 
 /** The agent's start does not wait longer for a process that hangs. */
@@ -128,6 +129,7 @@ export const openProcesses = (parts: Omit<SupervisorParts, 'changed'>): Processe
           signal,
         );
     },
+    logs: () => slots.flatMap((slot) => slot.logs()),
     problems: () => slots.flatMap((slot) => slot.problems()),
   };
 };

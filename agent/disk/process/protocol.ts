@@ -1,13 +1,13 @@
 /** What an agent and its disk processes ask of each other. After an upgrade, the two are of different releases for a while. */
 
 import { codec } from '../../../proto/codec.ts';
-import type { CheckResult } from '../../../proto/finding.ts';
 import type { ChunkId, HostId } from '../../../proto/ids.ts';
 import type { Piece } from '../../chunk/port.ts';
 import type { SavedExport } from '../export/export.ts';
 import type { DiskSettings } from '../limits.ts';
+import type { LogPlace } from '../log/placement.ts';
 import type { Item } from '../pack/inventory.ts';
-import type { ExportRequest, ExportStatus } from '../port.ts';
+import type { DiskFinding, ExportRequest, ExportStatus } from '../port.ts';
 import type { DiskRecord } from '../record.ts';
 import type { View } from './view.ts';
 
@@ -27,7 +27,9 @@ export interface Setup {
 
 export interface Report {
   readonly exports: readonly ExportStatus[];
-  readonly findings?: readonly CheckResult[];
+  /** The segments of the logs that it writes. Older releases send none. */
+  readonly logs?: readonly LogPlace[];
+  readonly findings?: readonly DiskFinding[];
   /** The texts of `findings`, which is all that older releases send and read. */
   readonly problems: readonly string[];
 }
@@ -45,7 +47,7 @@ export interface ProcessMethods {
   poke(diskId: string): void;
   /** A `disk.*` request, from this host or another. */
   relay(_: { readonly from: HostId; readonly method: string; readonly body: unknown }): unknown;
-  /** Moves the logs off hosts that are not in the layout, and gives them the quorum that it asks for. */
+  /** Moves the logs off hosts that are not in the layout, and gives them the quorum and the spread that it asks for. */
   moveLogs(_: null): void;
   /** Compacts every log, so that a successor has little to replay. */
   checkpoint(_: null): void;

@@ -2,11 +2,12 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { asShoalError, ShoalError } from '../../../proto/error.ts';
-import { type CheckResult, hostFinding } from '../../../proto/finding.ts';
+import { hostFinding } from '../../../proto/finding.ts';
 import { minuteMs, secondMs } from '../../../proto/units.ts';
 import { backoffMs } from '../../base/backoff.ts';
+import type { LogPlace } from '../log/placement.ts';
 import type { AgentHosts } from '../parts.ts';
-import type { ExportStatus } from '../port.ts';
+import type { DiskFinding, ExportStatus } from '../port.ts';
 import { type Channel, openChannel, type Wire } from './channel.ts';
 import {
   type AgentMethods,
@@ -66,7 +67,8 @@ export interface Supervisor {
   /** The view holds this disk's placement until the work ends. */
   placing<T>(diskId: string, work: () => Promise<T>): Promise<T>;
   exports(): readonly ExportStatus[];
-  problems(): CheckResult[];
+  logs(): readonly LogPlace[];
+  problems(): DiskFinding[];
 }
 
 /** Health names a slot for a minute when its process has died three times in ten. */
@@ -198,6 +200,7 @@ export const superviseSlot = (parts: SupervisorParts, slot: number): Supervisor 
 
   return {
     exports,
+    logs: () => report?.logs ?? [],
     isNeeded: () => attached !== undefined || hasWork() || launcher.isRunning(slot),
     attach: () => attaching ?? begin(connect()),
     attached: () => attached,

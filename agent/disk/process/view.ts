@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { HostId } from '../../../proto/ids.ts';
 import type { ChunkPlacement } from '../../chunk/port.ts';
 import type { AgentHosts, Hosts } from '../parts.ts';
+import type { Spread } from '../spread.ts';
 
 type Placement = ReturnType<Hosts['placement']>;
 
@@ -11,6 +12,7 @@ export interface View {
   readonly roster: readonly HostId[];
   readonly unreachable: readonly HostId[];
   readonly leaving: readonly HostId[];
+  readonly spread?: Spread | undefined;
   readonly areFull: boolean;
   /** Of the disks that the process exports. */
   readonly placements: readonly (readonly [string, Placement])[];
@@ -19,7 +21,7 @@ export interface View {
   readonly details: unknown;
 }
 
-type HostStates = Pick<View, 'roster' | 'unreachable' | 'leaving'>;
+type HostStates = Pick<View, 'roster' | 'unreachable' | 'leaving' | 'spread'>;
 type ViewOf = (diskIds: readonly string[], rest: Pick<View, 'chunkPlacement' | 'details'>) => View;
 
 /**
@@ -42,7 +44,8 @@ export const openViews = (hosts: AgentHosts): ViewOf => {
     const basis = hosts.placementBasis();
     if (seen?.basis !== basis || !isDeepStrictEqual(seen.states.roster, roster)) {
       const unreachable = roster.filter((host) => !hosts.isReachable(host));
-      seen = { basis, states: { roster, unreachable, leaving: roster.filter(hosts.isLeaving) } };
+      const leaving = roster.filter(hosts.isLeaving);
+      seen = { basis, states: { roster, unreachable, leaving, spread: hosts.spread() } };
     }
     return seen.states;
   };
@@ -77,6 +80,7 @@ export const hostsOf = (view: () => View): Hosts => {
     isRemoved,
     areFull: () => view().areFull,
     all: () => view().roster,
+    spread: () => view().spread,
     isReachable: (host) => !isRemoved(host) && !index().unreachable.has(host),
     isLeaving: (host) => isRemoved(host) || view().leaving.includes(host),
     placement: (diskId) => index().placements.get(diskId) ?? nowhere,

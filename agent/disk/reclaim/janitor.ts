@@ -12,6 +12,7 @@ import { paced } from '../../table/rows/paced.ts';
 import type { LiveLog } from '../log/live-log.ts';
 import { recoverLog } from '../log/recover.ts';
 import type { Parts } from '../parts.ts';
+import type { DiskFinding } from '../port.ts';
 import { type DiskRecord, shards } from '../record.ts';
 import { evict } from '../takeover.ts';
 import { needsReclaim, type Reclaimed, reclaim, type Written } from './reclaim.ts';
@@ -19,7 +20,7 @@ import { needsReclaim, type Reclaimed, reclaim, type Written } from './reclaim.t
 export interface Janitor {
   poke(diskId: string): void;
   /** One sentence for each disk whose block map cannot be read, or whose log cannot be recovered. */
-  problems(): CheckResult[];
+  problems(): DiskFinding[];
   stop(): Promise<void>;
 }
 
@@ -42,11 +43,14 @@ export const startJanitor = (parts: Parts, writers: () => readonly Written[]): J
   const running = new Map<string, Promise<void>>();
   const lastRuns = new WeakMap<LiveLog, Reclaimed & { readonly atMs: number }>();
   /** One failure may be a race with another host, so only repeated ones are reported. */
-  const failures = new Map<string, { readonly count: number; readonly problem: CheckResult }>();
+  const failures = new Map<string, { readonly count: number; readonly problem: DiskFinding }>();
   let silent = new Map<string, number>();
 
   const noteFailure = (id: string, problem: CheckResult): void =>
-    void failures.set(id, { problem, count: (failures.get(id)?.count ?? 0) + 1 });
+    void failures.set(id, {
+      problem: { ...problem, diskIds: [id] },
+      count: (failures.get(id)?.count ?? 0) + 1,
+    });
   const tend = async (id: string): Promise<void> => {
     const record = await records.get(id);
     // A log that cannot be recovered yet must not keep space from being freed.

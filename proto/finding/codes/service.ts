@@ -17,6 +17,10 @@ export const serviceCodes = {
     'Scheduled restore points are more than five minutes late',
     'Start the hosts that are down, and check that the cluster has free space. "shoal server point list NAME" gives the reason.',
   ),
+  LOGS_MOVING: info(
+    'The log of a replicated disk lacks a copy, or has one on the wrong host, as after a host or a zone has returned',
+    'This ends within seconds. If it lasts, look for a host whose data directory is full, or whose disk processes fail.',
+  ),
   DISK_LOG_UNREACHABLE: critical(
     'A replicated disk cannot start, because its last flushed writes may be only on hosts that are down',
     'Start one of the hosts. Otherwise run "shoal repair disk ID --accept-data-loss", which may lose flushed writes.',
