@@ -4,8 +4,8 @@ import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { chromium } from 'playwright-core';
-import { eventually, patienceMs } from '../e2e/cloud.ts';
 import { takePorts } from '../ports.ts';
+import { patienceMs, until } from '../until.ts';
 import { checkout } from './stack.ts';
 
 export const startHorizon = async (directory, apiUrl, moreSettings = '') => {
@@ -22,9 +22,9 @@ export const startHorizon = async (directory, apiUrl, moreSettings = '') => {
       log += text;
     });
   const url = `http://${address}`;
-  await eventually(
+  await until(
     'Horizon answers',
-    patienceMs,
+    { catches: true },
     async () => server.exitCode !== null || (await fetch(`${url}/auth/login/`)).ok,
   );
   if (server.exitCode !== null) throw new Error(log);

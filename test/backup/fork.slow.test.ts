@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
 import { logFile } from '../../cli/dev/agent-process.ts';
 import { minuteMs } from '../../proto/units.ts';
-import { eventually, patienceMs, qemuMissing } from '../e2e/cloud.ts';
+import { qemuMissing } from '../e2e/cloud.ts';
 import { guestImage } from '../guest/guest.ts';
 import { startDevCloud } from '../network/dev-cloud.ts';
 import { skipIf } from '../skip.ts';
@@ -85,7 +85,7 @@ skipIf(test, qemuMissing())(
     const synced = () => Number(lastPrinted(originals[1], /synced (\d+)\./g)?.[1] ?? 0);
     const writesOn = async () => {
       const before = synced();
-      await eventually('the originals write', patienceMs, async () => synced() > before + 5);
+      await until('the originals write', { catches: true }, async () => synced() > before + 5);
       return synced();
     };
     const before = await Promise.all(originals.map(booted));
@@ -122,9 +122,9 @@ skipIf(test, qemuMissing())(
     process.kill(hosts[2].pid, 'SIGKILL');
     await writesOn();
     const show = async () => (await cloud.operator('GET', `/restores/${id}`, undefined, hosts[0])).restore;
-    await eventually(
+    await until(
       'another host has ended the fork',
-      patienceMs,
+      { catches: true },
       async () => (await show()).endedAtMs !== null,
     );
     await check(await show(), later);

@@ -4,9 +4,10 @@ import { join } from 'node:path';
 import test from 'ava';
 import { openArchive } from '../../agent/backup/archive/open-archive.ts';
 import { parseRecoveryKey } from '../../proto/backup-target.ts';
-import { eventually, patienceMs, qemuMissing, startCloud } from '../e2e/cloud.ts';
+import { qemuMissing, startCloud } from '../e2e/cloud.ts';
 import { fakeRuntime } from '../fake/http.ts';
 import { skipIf } from '../skip.ts';
+import { patienceMs, until } from '../until.ts';
 
 const haltingDisk = Buffer.alloc(65_536);
 haltingDisk.set([0xfa, 0xf4, 0xeb, 0xfd]);
@@ -51,7 +52,7 @@ skipIf(test, qemuMissing())(
     }
 
     const reach = (id, status) =>
-      eventually(`${id} is ${status}`, patienceMs, async () => {
+      until(`${id} is ${status}`, { catches: true }, async () => {
         const { server } = await nova('GET', `/servers/${id}`);
         return server.status === status && !server['OS-EXT-STS:task_state'];
       });

@@ -5,8 +5,9 @@ import { join } from 'node:path';
 import { parseEnv } from 'node:util';
 import test from 'ava';
 import { MiB } from '../../proto/units.ts';
-import { eventually, patienceMs, startCloud } from '../e2e/cloud.ts';
+import { startCloud } from '../e2e/cloud.ts';
 import { lacking, skipIf } from '../skip.ts';
+import { patienceMs, until } from '../until.ts';
 import { serveVolume, writeRandom } from './served-volume.ts';
 
 const volumeMiB = 48;
@@ -40,7 +41,11 @@ skipIf(test, lacking('fio'))('a run survives its hosts and its target, and sends
   const lastRun = async () => (await json('backup', 'status'))[0].runs[0];
   const sendsMore = async () => {
     const before = (await lastRun().catch(() => undefined))?.sentBytes ?? 0;
-    await eventually('data is sent', patienceMs, async () => (await lastRun()).sentBytes > before + 4 * MiB);
+    await until(
+      'data is sent',
+      { catches: true },
+      async () => (await lastRun()).sentBytes > before + 4 * MiB,
+    );
     t.is((await lastRun()).status, 'running');
   };
   const names = (await cloud.hosts()).map(({ name }) => name);
@@ -51,7 +56,11 @@ skipIf(test, lacking('fio'))('a run survives its hosts and its target, and sends
   await cloud.shoalOk('dev', 'kill', names[0]);
   await sendsMore();
   await site.shoalOk('dev', 'kill', names[0]);
-  await eventually('it waits for the target', patienceMs, async () => (await lastRun()).waitingFor !== null);
+  await until(
+    'it waits for the target',
+    { catches: true },
+    async () => (await lastRun()).waitingFor !== null,
+  );
   for (const name of names.slice(1)) await cloud.shoalOk('dev', 'kill', name);
   await site.shoalOk('dev', 'start', names[0]);
   await Promise.all(names.map((name) => cloud.shoal('dev', 'start', name)));
@@ -75,7 +84,7 @@ skipIf(test, lacking('fio'))('a run survives its hosts and its target, and sends
   const failed = await cloud.shoal('backup', 'run', '--wait');
   t.is(failed.status, 6);
   t.regex(failed.err, /to "offsite" failed/);
-  await eventually('health names the failure', patienceMs, async () =>
+  await until('health names the failure', { catches: true }, async () =>
     (await json('health')).details.some(({ code }) => code === 'BACKUP_FAILED'),
   );
 });

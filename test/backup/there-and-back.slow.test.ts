@@ -74,7 +74,7 @@ skipIf(test, qemuMissing())('standby: there and back again, and away after a dis
   const file = (name) => join(directory, name);
   const beganMs = performance.now();
   const note = (text) => t.log(`${Math.round((performance.now() - beganMs) / 1_000)} s: ${text}`);
-  const eventually = (what, look) => until(what, () => sleep(300).then(look), 2 * minuteMs);
+  const slowly = { withinMs: 2 * minuteMs, firstAfterMs: 300, everyMs: 300 };
   const restart = async (site, host, ...how) => {
     await site.ok('dev', 'kill', host, ...how);
     await site.ok('dev', 'start', host);
@@ -117,7 +117,7 @@ skipIf(test, qemuMissing())('standby: there and back again, and away after a dis
     );
   const writesOn = async (site) => {
     const before = await printed(site, 'synced');
-    await eventually('the guests write', async () =>
+    await until('the guests write', slowly, async () =>
       (await printed(site, 'synced')).every((count, at) => count > before[at] + 3),
     );
   };
@@ -135,7 +135,7 @@ skipIf(test, qemuMissing())('standby: there and back again, and away after a dis
   const password = await first.adminPassword();
   const acknowledged = [];
   const bucketAt = async (site) => {
-    const { call, project } = await eventually('a login', () =>
+    const { call, project } = await until('a login', slowly, () =>
       site.login('admin', password).catch(() => {}),
     );
     return (method, path, body?) => call(method, `/object-store/v1/AUTH_${project.id}/records${path}`, body);
@@ -157,7 +157,7 @@ skipIf(test, qemuMissing())('standby: there and back again, and away after a dis
     await t.throwsAsync(bucket('PUT', '/late', Buffer.from('late')), { message: /503.*handed over/s });
   };
   const requireAllAt = async (site, synced) => {
-    await eventually('the guests boot', async () =>
+    await until('the guests boot', slowly, async () =>
       (await printed(site, 'found')).every((count) => count > 0),
     );
     const found = await printed(site, 'found');
@@ -264,7 +264,7 @@ skipIf(test, qemuMissing())('standby: there and back again, and away after a dis
   await first.up(2);
   await first.finding('SITE_REPLACED');
   t.regex((await first.attempt('backup', 'run')).err, /was replaced/);
-  await eventually('the guests boot', async () =>
+  await until('the guests boot', slowly, async () =>
     (await printed(second, 'found')).every((count, at) => count >= backedUp[at]),
   );
   t.is(await guestsOf(first), 0);

@@ -3,8 +3,9 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { logFile } from '../../cli/dev/agent-process.ts';
 import { MiB } from '../../proto/units.ts';
-import { eventually, patienceMs, qemuMissing } from '../e2e/cloud.ts';
+import { qemuMissing } from '../e2e/cloud.ts';
 import { startDevCloud } from '../network/dev-cloud.ts';
+import { until } from '../until.ts';
 import { sized } from './size.ts';
 import { printTable, round } from './table.ts';
 
@@ -29,7 +30,7 @@ export const benchFork = async (): Promise<void> => {
       await cloud.shoalOk('dev', 'kill', name);
       await cloud.shoalOk('dev', 'start', name);
     }
-    await eventually('all hosts are up', patienceMs, async () => {
+    await until('all hosts are up', { catches: true }, async () => {
       const { hypervisors } = await cloud.nova('GET', '/os-hypervisors/detail');
       return hypervisors.filter(({ state }) => state === 'up').length === cloud.hosts.length;
     });
@@ -47,7 +48,7 @@ export const benchFork = async (): Promise<void> => {
       min_count: serverCount,
     };
     await cloud.nova('POST', '/servers', { server });
-    await eventually('the servers run', patienceMs, async () => {
+    await until('the servers run', { catches: true }, async () => {
       const { servers } = await cloud.nova('GET', '/servers?status=ACTIVE');
       return servers.length === serverCount;
     });

@@ -26,6 +26,7 @@ import { openTables } from '../../agent/table/tables.ts';
 import type { ClusterId, HostId } from '../../proto/ids.ts';
 import { GiB } from '../../proto/units.ts';
 import { connectCalls } from '../agents/calls.ts';
+import { until } from '../until.ts';
 import { type Filling, fillGroup } from './fill-group.ts';
 import type { Contention } from './register.ts';
 
@@ -141,14 +142,6 @@ export interface Ground extends AsyncDisposable {
   readElsewhere(action: string, events: number): Promise<void>;
 }
 
-const until = async (state: string, holds: () => boolean): Promise<void> => {
-  const endMs = performance.now() + settleMsMax;
-  while (!holds()) {
-    if (performance.now() > endMs) throw new Error(`after ${settleMsMax} ms still not: ${state}`);
-    await runtime.timers.sleep(20);
-  }
-};
-
 /** One layout with all hosts, settled. */
 const isSettled = ({ ring, tables }: GroundHost, size: number): boolean =>
   ring.newest === ring.oldest &&
@@ -187,7 +180,8 @@ export const startGround = async (size: number): Promise<Ground> => {
     calls.push(call);
     seeds.push(await call('address'));
   }
-  const settled = () => until('all hosts own their share', () => isSettled(here, size));
+  const settled = () =>
+    until('all hosts own their share', { withinMs: settleMsMax, everyMs: 20 }, () => isSettled(here, size));
   await settled();
   const running = parts.move();
   return {

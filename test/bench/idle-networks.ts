@@ -1,7 +1,6 @@
 /** Networks and load balancers for `idle`, on one host with its real data plane and no guests. A project has ten. */
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { allPids, argumentsOf, endProcess, namespaceInodeOf } from '../../agent/fabric/system/processes.ts';
 import { minuteMs, secondMs } from '../../proto/units.ts';
 import { run } from '../e2e/cloud.ts';
@@ -10,7 +9,8 @@ import { sized } from './size.ts';
 
 const perProject = 10;
 
-const soon = (what, look) => until(what, () => sleep(sized(2 * secondMs, 100)).then(look), 20 * minuteMs);
+const everyMs = sized(2 * secondMs, 100);
+const slowly = { withinMs: 20 * minuteMs, firstAfterMs: everyMs, everyMs };
 
 /** The data plane's folder in /run, after which the holders of its namespaces are named. */
 const folderOf = async (agentPid) =>
@@ -72,7 +72,7 @@ export const addNetworks = async (count, call, cloud) => {
     ports.push(...(await create('ports', bound)));
   });
   await plugAll(cloud, host, ports);
-  await soon('the data plane is built', async () => {
+  await until('the data plane is built', slowly, async () => {
     const down = await call('GET', 'network/v2.0/ports?status=DOWN&fields=id');
     return down.every(({ id }) => ports.every((port) => port.id !== id));
   });
@@ -99,7 +99,7 @@ export const addBalancers = async (count, call) => {
     for (let made = 0; made < share; made++)
       await call('POST', path, { loadbalancer: { project_id, vip_subnet_id, listeners } });
   });
-  await soon('the load balancers are active', async () => {
+  await until('the load balancers are active', slowly, async () => {
     const statuses = (await call('GET', path)).map(({ provisioning_status }) => provisioning_status);
     if (statuses.includes('ERROR')) throw new Error('A load balancer has failed');
     return statuses.every((status) => status === 'ACTIVE');

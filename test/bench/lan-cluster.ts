@@ -4,12 +4,12 @@ import { readdirSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { availableParallelism, constants, setPriority, tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { mapLimit } from '../../agent/base/map-limit.ts';
 import { GiB, minuteMs, secondMs } from '../../proto/units.ts';
 import { type AgentHost, current, makeHost, type Place } from '../agents/host.ts';
 import { type Answered, type CloudUser, openUser } from '../chaos/client.ts';
 import { openNamespaces } from '../chaos/network.ts';
+import { until } from '../until.ts';
 
 const waitMsMax = 10 * minuteMs;
 const reportEveryMs = 20 * secondMs;
@@ -38,16 +38,18 @@ export const report = (line: string): void =>
   console.log(`${String(Math.round(performance.now() / secondMs)).padStart(4)} s  ${line}`);
 
 /** Repeats `trouble` until it finds none, and reports now and then what it finds. */
-export const untilNo = async (trouble: () => Promise<string | undefined>, pauseMs: number): Promise<void> => {
-  const startMs = performance.now();
-  for (let reportedMs = startMs; ; await sleep(pauseMs)) {
+export const untilNo = async (trouble: () => Promise<string | undefined>, everyMs: number): Promise<void> => {
+  let reportedMs = performance.now();
+  const look = async (saw) => {
     const found = await trouble();
-    if (found === undefined) return;
-    if (performance.now() - startMs > waitMsMax) throw new Error(`Gave up waiting: ${found}`);
-    if (performance.now() - reportedMs < reportEveryMs) continue;
-    reportedMs = performance.now();
-    report(`waiting: ${found.slice(0, 300)}`);
-  }
+    saw(found);
+    if (found !== undefined && performance.now() - reportedMs >= reportEveryMs) {
+      reportedMs = performance.now();
+      report(`waiting: ${found.slice(0, 300)}`);
+    }
+    return found === undefined;
+  };
+  await until('no trouble', { withinMs: waitMsMax, everyMs }, look);
 };
 
 const ipIn = ({ prefix: [program = '', ...prefix] }: Place, commands: readonly string[]): void =>

@@ -6,9 +6,9 @@
  * The ranges are made by real splits of few rows, spread over all names; then they are filled up on the disks of all hosts.
  */
 
-import { setTimeout as sleep } from 'node:timers/promises';
 import { encodeSortKey, placeFinder } from '../../agent/table/storage/keys.ts';
 import { listGroups, scanGroup } from '../../agent/table/storage/row-store.ts';
+import { until } from '../until.ts';
 import { type Filling, fillGroup, rowNameOf } from './fill-group.ts';
 import { type Ground, type GroundHost, groundSplitRows, splitTable, startGround } from './ground.ts';
 import type { BenchOptions } from './main.ts';
@@ -68,7 +68,6 @@ const rangesOf = ({ rowStore, ring }: GroundHost) => {
 };
 
 const untilSplit = async (host: GroundHost, rows: number): Promise<void> => {
-  const endMs = performance.now() + splitMsMax;
   const isSplit = (): boolean => {
     const ranges = rangesOf(host);
     return (
@@ -76,10 +75,7 @@ const untilSplit = async (host: GroundHost, rows: number): Promise<void> => {
       ranges.reduce((sum, range) => sum + range.rows, 0) === rows
     );
   };
-  while (!isSplit()) {
-    if (performance.now() > endMs) throw new Error(`after ${splitMsMax} ms not split yet`);
-    await sleep(200);
-  }
+  await until('the ranges are split', { withinMs: splitMsMax, everyMs: 200 }, isSplit);
 };
 
 /** Gives the number of ranges. */

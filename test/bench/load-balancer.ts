@@ -48,7 +48,7 @@ const firstAnswer = (client, address) =>
     exec 3<>/dev/tcp/${address}/80 && printf "GET / HTTP/1.0\\r\\n\\r\\n" >&3 && read -u 3 && [[ $REPLY = *200* ]] && echo >&4 &
   done'`);
 
-const soon = (what, look) => until(what, () => sleep(200).then(look), minuteMs);
+const slowly = { withinMs: minuteMs, firstAfterMs: 200, everyMs: 200 };
 
 /** The same three namespaces on a Linux bridge that filters nothing. */
 const openBareNetwork = async (cleanUp, cloud) => {
@@ -118,14 +118,14 @@ const openTenantNetwork = async (cleanUp, cloud, post) => {
   );
   await cloud.shoalOk('dev', 'start', host.name);
   const [{ pid }] = await cloud.hosts();
-  const switched = await soon('the switch', async () =>
+  const switched = await until('the switch', slowly, async () =>
     (await holdersOf(pid)).find(({ name }) => name === 'switch'),
   );
   const boxes = {};
   for (const { name, mac_address } of ports) {
     boxes[name] = await addBox(cleanUp);
     const move = `nsenter --net=/proc/${switched.pid}/ns/net ip link set ${name} netns ${boxes[name].pid}`;
-    await soon(`the link of the ${name}`, () =>
+    await until(`the link of the ${name}`, slowly, () =>
       sh(move).then(
         () => true,
         () => false,

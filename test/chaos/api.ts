@@ -1,5 +1,4 @@
 /** JSON calls through any host that runs, and waits that end when the run is interrupted. */
-import { setTimeout as sleep } from 'node:timers/promises';
 import { minuteMs } from '../../proto/units.ts';
 import type { AgentHost } from '../agents/host.ts';
 import type { Prng } from '../sim/prng.ts';
@@ -35,18 +34,7 @@ export const openApi = (town: Town, chance: Prng, signal: AbortSignal) => {
     };
   };
 
-  /** If it gives up, the error has what `look` last passed to `note`. */
-  const waitFor = async <T>(what: string, look: (note: (seen: string) => void) => T | Promise<T>) => {
-    let last = '';
-    const note = (seen: string): void => {
-      last = ` (${seen})`;
-    };
-    try {
-      return await until(what, async () => (await look(note)) || sleep(pollMs, false, { signal }));
-    } catch (cause) {
-      throw new Error(`${cause.message}${last}`, { cause });
-    }
-  };
+  const waitFor = (what: string, look) => until(what, { everyMs: pollMs, signal }, look);
 
   /** Repeats a call while its error is transient. Resolves with the body. */
   const call = (method: string, path: string, sent?: object) =>
@@ -54,7 +42,7 @@ export const openApi = (town: Town, chance: Prng, signal: AbortSignal) => {
       const { status, outcome, body, text } = await attempt(method, path, sent, 2 * minuteMs);
       note(text);
       if (outcome === 'failed' && ![0, 401, 409].includes(status))
-        throw new Error(`${method} ${path} was refused`);
+        throw new Error(`${method} ${path} was refused (${text})`);
       return outcome === 'ok' && body;
     });
 

@@ -12,7 +12,6 @@ import { featuresOf } from '../../agent/hypervisor/features.ts';
 import { buildIso } from '../../agent/hypervisor/iso9660.ts';
 import type { Hypervisor, MachineDriver, MachineSpec, Nic } from '../../agent/hypervisor/port.ts';
 import { MiB } from '../../proto/units.ts';
-import { steadyTimers } from '../fake/steady-time.ts';
 import { skipMarks } from '../hypervisors/tap.ts';
 import { until } from '../until.ts';
 
@@ -94,8 +93,7 @@ const proveDevices = async (t: ExecutionContext, driver: Hypervisor, id: string)
 const { signal } = new AbortController();
 
 /** For states that take a call to another process or host to see. */
-const untilSlowly = (what, look) =>
-  until(what, async () => (await look()) || (await steadyTimers.sleep(200)));
+const slowly = { everyMs: 200 };
 
 const openWorld = async (subject: HypervisorSubject) => {
   const teardowns = [];
@@ -121,7 +119,7 @@ const openWorld = async (subject: HypervisorSubject) => {
     },
     output: (id = world.id) => (driver.readConsole ? consoleOf(world.driver, id) : subject.guestOutput(id)),
     untilConsole: (what, holds, id = world.id) =>
-      untilSlowly(what, async () => holds(await world.output(id))).catch(async ({ message }) => {
+      until(what, slowly, async () => holds(await world.output(id))).catch(async ({ message }) => {
         throw new Error(`${message}. The console ends with: ${(await world.output(id)).slice(-2_000)}`);
       }),
     untilOutput: (wanted, id) => world.untilConsole(wanted, (text) => text.includes(wanted), id),
@@ -131,14 +129,14 @@ const openWorld = async (subject: HypervisorSubject) => {
       if (world.seesGuests)
         await world.untilConsole(`boot ${world.boots}`, (text) => count(text) >= world.boots);
     },
-    untilPower: (power) => untilSlowly(power, async () => (await world.driver.power(world.id)) === power),
+    untilPower: (power) => until(power, slowly, async () => (await world.driver.power(world.id)) === power),
     /** Types a command into the guest's root shell, until it has taken it. */
     async type(command) {
       const serial = await world.driver.openConsole(world.id, 'serial');
       const mark = randomUUID().slice(0, 8);
       let text = '';
       serial.on('data', (bytes) => (text += bytes));
-      await untilSlowly('a prompt', () => text.includes('# ') || void serial.write('\n'));
+      await until('a prompt', slowly, () => text.includes('# ') || void serial.write('\n'));
       serial.write(`echo ${mark}'' taken; ${command}\n`);
       await until('its answer', () => text.includes(`${mark} taken`));
       serial.destroy();

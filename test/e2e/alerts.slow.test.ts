@@ -2,7 +2,8 @@
 import test from 'ava';
 import { minuteMs } from '../../proto/units.ts';
 import { startMailServer, startReceiver } from '../cluster/alerts/receivers.ts';
-import { eventually, startCloud } from './cloud.ts';
+import { until } from '../until.ts';
+import { startCloud } from './cloud.ts';
 
 test('alerts: a death, the loss of the quorum and the recovery are each sent once', async (t) => {
   const [smtp, hook, cloud] = await Promise.all([startMailServer(t), startReceiver(t), startCloud(3)]);
@@ -26,14 +27,16 @@ test('alerts: a death, the loss of the quorum and the recovery are each sent onc
       .flatMap(({ changes }) => changes)
       .map(({ state, code, subject }) => `${state} ${subject.name ?? code}`);
   const hears = (...news) =>
-    eventually(`${news}`, 2 * minuteMs, async () => news.every((one) => told().includes(one)));
+    until(`${news}`, { withinMs: 2 * minuteMs, catches: true }, async () =>
+      news.every((one) => told().includes(one)),
+    );
   // The watchers die first, so each alert needs a takeover.
   const [first, second] = (await cloud.hosts())
     .toSorted((a, b) => (a.hostId < b.hostId ? -1 : 1))
     .map(({ name }) => name);
   await cloud.shoalOk('dev', 'kill', first);
   await hears(`firing ${first}`);
-  await eventually('the mail', minuteMs, async () => smtp.mails.length > 0);
+  await until('the mail', { withinMs: minuteMs, catches: true }, async () => smtp.mails.length > 0);
   t.is(hook.alerts.length, 1);
   t.regex(hook.alerts[0].title, /^\[shoal, dev cluster\] warning: /);
   await cloud.shoalOk('dev', 'kill', second);
@@ -41,7 +44,11 @@ test('alerts: a death, the loss of the quorum and the recovery are each sent onc
   await Promise.all([first, second].map((name) => cloud.shoalOk('dev', 'start', name)));
   const subjects = [first, second, 'QUORUM_LOST'];
   await hears(...subjects.map((name) => `resolved ${name}`));
-  await eventually('all mails', minuteMs, async () => smtp.mails.length >= hook.alerts.length);
+  await until(
+    'all mails',
+    { withinMs: minuteMs, catches: true },
+    async () => smtp.mails.length >= hook.alerts.length,
+  );
 
   t.log(hook.alerts.map(({ text }) => text).join('\n\n'));
   t.deepEqual(told().sort(), subjects.flatMap((name) => [`firing ${name}`, `resolved ${name}`]).sort());

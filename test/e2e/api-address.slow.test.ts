@@ -38,7 +38,7 @@ const ip = (words) => String(execFileSync('ip', words.split(' ')));
 const cable = ({ index }, state) => ip(`link set sc${process.pid}h${index} ${state}`);
 const inKernel = ({ index }, wanted = address) =>
   ip(`-n sc${process.pid}-${index} -o address show to ${wanted}`) !== '';
-const waitFor = (what, look) => until(what, async () => (await look()) || sleep(200, false), minuteMs);
+const slowly = { withinMs: minuteMs, everyMs: 200 };
 const cloudsFile = () => join(hosts[0].dataDir, 'clouds.yaml');
 const clientEnv = () => ({ OS_CLIENT_CONFIG_FILE: cloudsFile(), OS_CLOUD: 'shoal', no_proxy: '*' });
 const openstack = async (words) => must(words, await run(openstackProgram, words.split(' '), clientEnv()));
@@ -75,7 +75,7 @@ const green = async () => {
   const failed = ({ message }) => {
     last = message;
   };
-  await waitFor('green', () => look().catch(failed)).catch(({ message }) => {
+  await until('green', slowly, () => look().catch(failed)).catch(({ message }) => {
     throw new Error(`${message}: ${JSON.stringify(last)}`);
   });
 };
@@ -90,7 +90,7 @@ const answers = (host = address) =>
   );
 const holder = async (except?) => {
   const only = () => hosts.filter((host) => host !== except && inKernel(host));
-  await waitFor('one host answers', async () => only().length === 1 && answers());
+  await until('one host answers', slowly, async () => only().length === 1 && answers());
   return only()[0];
 };
 
@@ -125,7 +125,7 @@ const whileUploading = async (t, maxAttempts, work) => {
   const loops = [0, 50].map(async (pauseMs) => {
     while (!isDone) await upload().then(() => sleep(pauseMs));
   });
-  const goesOn = (from = count) => waitFor('uploads go on', () => count > from + 10);
+  const goesOn = (from = count) => until('uploads go on', slowly, () => count > from + 10);
   await goesOn()
     .then(work)
     .then(() => goesOn())
@@ -192,7 +192,7 @@ step('init takes a free address, and hosts join through it', async (t) => {
   const { catalog } = await call('GET', '/identity/v3/auth/catalog', undefined, second);
   const named = catalog.flatMap(({ endpoints }) => endpoints.map(({ url }) => new URL(url).host));
   t.deepEqual([...new Set(named)], [`${address}:9700`]);
-  await waitFor('the list names the holder', async () => {
+  await until('the list names the holder', slowly, async () => {
     const { out } = await run(process.execPath, [shoalBin, 'host', 'list'], clientEnv());
     return new RegExp(`${(await holder()).name} .*holds ${address}`).test(out);
   });
@@ -217,7 +217,7 @@ step('a clean stop and a maintenance hand the address over, and no request fails
   const answered = once(slow, 'response');
   slow.write(randomBytes(1_000_000));
   const maintain = (host, maintenance) =>
-    waitFor('the maintenance is changed', async () => {
+    until('the maintenance is changed', slowly, async () => {
       const { status } = await ask('PATCH', `/cluster/v1/hosts/${host.name}`, { maintenance }, host);
       return status >= 200 && status < 300;
     });
@@ -227,11 +227,11 @@ step('a clean stop and a maintenance hand the address over, and no request fails
     from.signal('SIGTERM');
     next = await holder(from);
     await maintain(next, true);
-    await waitFor('the third host answers', () => !inKernel(next) && answers());
+    await until('the third host answers', slowly, () => !inKernel(next) && answers());
     t.true(from.isUp, 'it waits for the slow upload');
     slow.end(randomBytes(1_000_000));
     t.is((await answered)[0].resume().statusCode, 201);
-    await waitFor('the agent has stopped', () => !from.isUp);
+    await until('the agent has stopped', slowly, () => !from.isUp);
   });
   t.false(inKernel(from));
   await from.start();
@@ -256,7 +256,7 @@ step('a host that is cut off from the others, but not from clients, gives the ad
     Promise.all(others.flatMap(({ index }) => [act(from.index, index), act(index, from.index)]));
   await whileUploading(t, 10, () => failOver(t, from, () => each(network.cut)));
   // A host that notices the cut in time keeps the address, silently, for its open connections.
-  await waitFor('it has given the address up', () => !inKernel(from));
+  await until('it has given the address up', slowly, () => !inKernel(from));
   t.regex(await openstack('container list'), /loop/);
   await each(network.mend);
   await green();
@@ -298,10 +298,10 @@ step('ACME: a failure is a finding, and all hosts present and renew one certific
   );
   serve('pebble', '-config', join(directory, 'pebble.json'), '-dnsserver', `${own}:8053`);
   const curl = ['-sf', '--noproxy', '*', '--cacert', pebbleCert, `https://${own}:15000/roots/0`];
-  const ca = await waitFor('pebble listens', async () => (await run('curl', curl)).out);
+  const ca = await until('pebble listens', slowly, async () => (await run('curl', curl)).out);
 
   await set('acme', { directory: `https://${own}:14000/nothing`, names: [name] });
-  const finding = await waitFor('a finding', async () =>
+  const finding = await until('a finding', slowly, async () =>
     (await health()).details.find(({ reason }) => reason === 'CERTIFICATE_NOT_ISSUED'),
   );
   t.regex(JSON.stringify(finding), /error 404/);
@@ -323,8 +323,8 @@ step('ACME: a failure is a finding, and all hosts present and renew one certific
     const [serial, ...others] = new Set(await Promise.all(places.map((place) => serialAt(...place))));
     return others.length === 0 && serial !== before && serial;
   };
-  const serial = await waitFor('a certificate on all hosts', shared);
-  await waitFor('a renewed one', () => shared(serial));
+  const serial = await until('a certificate on all hosts', slowly, shared);
+  await until('a renewed one', slowly, () => shared(serial));
   await green();
   t.notRegex(
     JSON.stringify([await call('GET', '/cluster/v1/certificates'), hosts.map((host) => host.log())]),
@@ -339,7 +339,11 @@ step('ACME: a failure is a finding, and all hosts present and renew one certific
   const copies = () => hosts.filter(({ dataDir }) => existsSync(join(dataDir, 'acme.pem'))).length;
   t.is(copies(), 3);
   await call('DELETE', '/cluster/v1/settings/acme');
-  await waitFor('it is gone', async () => copies() === 0 && (await serialAt(address, 9700)) === undefined);
+  await until(
+    'it is gone',
+    slowly,
+    async () => copies() === 0 && (await serialAt(address, 9700)) === undefined,
+  );
 });
 
 step('no port on the LAN gets the address', async (t) => {
@@ -369,9 +373,9 @@ step('the address can be changed and unset, but not to one that is taken or far 
   address = `${network.subnet}.101`;
   t.is((await set('apiAddress', address)).status, 200);
   await holder();
-  await waitFor('the old one is gone', () => !hosts.some((host) => inKernel(host, old)));
+  await until('the old one is gone', slowly, () => !hosts.some((host) => inKernel(host, old)));
   await call('DELETE', '/cluster/v1/settings/apiAddress');
-  await waitFor('the new one is gone', () => !hosts.some((host) => inKernel(host)));
+  await until('the new one is gone', slowly, () => !hosts.some((host) => inKernel(host)));
   await green();
 });
 
@@ -395,7 +399,7 @@ step('a restored cluster takes the address once the old one is gone', async (t) 
     ]);
   t.regex((await init()).err, /the machine with MAC address \S+ has it/);
   await Promise.all(hosts.map((host) => host.cutPower()));
-  await waitFor('the address is free', () => !hosts.some((host) => inKernel(host)));
+  await until('the address is free', slowly, () => !hosts.some((host) => inKernel(host)));
   t.regex(must('init', await init()), /--api-address\s+takes\s+its\s+place/);
   hosts.splice(0, hosts.length, fresh);
   await fresh.start();

@@ -6,7 +6,8 @@ import anyTest from 'ava';
 import { chromium, type Page } from 'playwright-core';
 import { parse } from 'yaml';
 import { lacking, skipIf } from '../skip.ts';
-import { patienceMs, startCloud, type TestCloud } from './cloud.ts';
+import { patienceMs } from '../until.ts';
+import { startCloud, type TestCloud } from './cloud.ts';
 import { click, fill } from './steps.ts';
 
 const quiet = [

@@ -4,14 +4,12 @@ import { execFile } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { pidOf } from '../../cli/dev/agent-process.ts';
 import { hostNamed, openRehearsal } from '../../cli/dev/rehearsal.ts';
 import { hostIdOf } from '../../cli/dev/watch.ts';
 import { connectLocal } from '../../cli/operator.ts';
 import { systemPackages } from '../../cli/system-packages.ts';
-import { steadyClock } from '../fake/steady-time.ts';
 import { takePorts } from '../ports.ts';
 import { lacking } from '../skip.ts';
 
@@ -160,29 +158,4 @@ export const startCloud = async (hosts: number, env: NodeJS.ProcessEnv = {}): Pr
     throw error;
   }
   return cloud;
-};
-
-/** For whatever no time was promised: turns a hang into a failure. */
-export const patienceMs = 300_000;
-
-/** Looks until it holds. A promised time is measured on the clock of those who promised it, all other on this process's. */
-export const eventually = async (
-  what: string,
-  maxMs: number,
-  holds: () => Promise<boolean>,
-  clock: () => number = steadyClock.monotonicMs,
-): Promise<number> => {
-  const start = clock();
-  for (let last: unknown; ; ) {
-    const askedMs = clock() - start;
-    try {
-      if (await holds()) return Math.round(askedMs);
-    } catch (error) {
-      last = error;
-    }
-    if (askedMs > maxMs)
-      throw new Error(`${what}: not within ${maxMs} ms${last instanceof Error ? `; ${last.message}` : ''}`);
-    // Long waits ask less often, which leaves the CPU to what they wait for. A promised time is measured closely.
-    await sleep(maxMs >= 120_000 ? Math.min(100 + askedMs / 10, 1_000) : 100);
-  }
 };

@@ -11,8 +11,9 @@ import {
   startSlapd,
   teamDnOf,
 } from '../identity/ldap/slapd.ts';
+import { until } from '../until.ts';
 import { panelSuite } from './browser.ts';
-import { clientsMissing, eventually, must, openstackProgram, run } from './cloud.ts';
+import { clientsMissing, must, openstackProgram, run } from './cloud.ts';
 import { click, fill } from './steps.ts';
 
 const { panels, test } = panelSuite({ hosts: 3, missing: slapdMissing() || clientsMissing() });
@@ -74,8 +75,9 @@ test('a directory is added, its users log in, and a leaver is out within five mi
   await page.close();
 
   await slapd.root.modify(teamDnOf('divers'), change('delete', 'member', dnOf('ann')));
-  const tookMs = await eventually('the token ends', 300_000, async () => (await status()) === 401);
-  console.log(`The leaver's token ended after ${tookMs} ms`);
+  const leftMs = Date.now();
+  await until('the token ends', { catches: true }, async () => (await status()) === 401);
+  console.log(`The leaver's token ended after ${Date.now() - leftMs} ms`);
 
   const asAdmin = { 'X-Auth-Token': (await cloud.token('shoal')).token, 'Content-Type': 'application/json' };
   const domains = `${origins[0]}/identity/v3/domains`;
@@ -85,14 +87,15 @@ test('a directory is added, its users log in, and a leaver is out within five mi
   const startPass = () => fetch(`${domains}/${id}/config`, { method: 'PATCH', headers: asAdmin, body });
   await slapd.root.modify(teamDnOf('divers'), change('add', 'member', dnOf('ann')));
   await startPass();
-  const passMs = await eventually('the role is back', 300_000, async () => (await status()) === 200);
-  console.log(`A pass with one change took ${passMs} ms`);
+  const begunMs = Date.now();
+  await until('the role is back', { catches: true }, async () => (await status()) === 200);
+  console.log(`A pass with one change took ${Date.now() - begunMs} ms`);
 
   await slapd.stop();
   await startPass();
   const isReported = async () =>
     /directory of domain corp.* another 8 h/.test((await cloud.health()).findings.join());
-  await eventually('health says so', 300_000, isReported);
+  await until('health says so', { catches: true }, isReported);
   await cloud.shoalOk('login-source', 'remove', 'corp');
   t.deepEqual(await sources(), []);
 });

@@ -3,7 +3,8 @@ import { randomBytes } from 'node:crypto';
 import { rm } from 'node:fs/promises';
 import anyTest, { type TestFn } from 'ava';
 import { bytesAt, damageAt, emptyContainers, recordsIn } from '../chunk/stored.ts';
-import { eventually, startCloud, type TestCloud } from './cloud.ts';
+import { until } from '../until.ts';
+import { startCloud, type TestCloud } from './cloud.ts';
 
 const test = anyTest as TestFn;
 const stripes = 3;
@@ -44,14 +45,14 @@ test.serial(
   'a container of a policy is made once there are hosts for it, and each gets one fragment a stripe',
   async (t) => {
     t.timeout(600_000);
-    await eventually('six hosts store', healMs, async () => {
+    await until('six hosts store', { withinMs: healMs, catches: true }, async () => {
       const made = await send('shoal-1', 'PUT', 'cold', { headers: { 'x-storage-policy': 'ec-4-2' } });
       return made.status === 201;
     });
     const put = await send('shoal-2', 'PUT', 'cold/reef', { body: new Uint8Array(bytes) });
     t.is(put.status, 201);
     for (const { name } of await cloud.hosts())
-      await eventually(`${name} has its fragments`, healMs, hasAll(name));
+      await until(`${name} has its fragments`, { withinMs: healMs, catches: true }, hasAll(name));
     t.true((await read('shoal-6')).equals(bytes));
   },
 );
@@ -63,7 +64,7 @@ test.serial('with a host killed and the fragments of another gone every byte is 
   emptyContainers(await chunksOf('shoal-5'));
   for (const host of ['shoal-1', 'shoal-5', 'shoal-6']) t.true((await read(host)).equals(bytes), host);
   await cloud.shoalOk('dev', 'start', 'shoal-3');
-  await eventually('a read has them rebuilt', healMs, hasAll('shoal-5'));
+  await until('a read has them rebuilt', { withinMs: healMs, catches: true }, hasAll('shoal-5'));
 });
 
 test.serial('a fragment that rotted is found by the scrub and rebuilt; lost ones come back', async (t) => {
@@ -71,12 +72,12 @@ test.serial('a fragment that rotted is found by the scrub and rebuilt; lost ones
   await cloud.shoalOk('dev', 'kill', 'shoal-4');
   await rm(`${await chunksOf('shoal-4')}/v2`, { recursive: true });
   await cloud.shoalOk('dev', 'start', 'shoal-4');
-  await eventually('the lost ones are back', healMs, hasAll('shoal-4'));
+  await until('the lost ones are back', { withinMs: healMs, catches: true }, hasAll('shoal-4'));
   const [rotten] = await fragmentsOf('shoal-4');
   const good = bytesAt(rotten);
   damageAt(rotten);
   await cloud.shoalOk('scrub', 'run');
-  await eventually('the rotten one is as it was', healMs, async () =>
+  await until('the rotten one is as it was', { withinMs: healMs, catches: true }, async () =>
     (await fragmentsOf('shoal-4')).some((record) => bytesAt(record).equals(good)),
   );
   await cloud.shoalOk('dev', 'kill', 'shoal-1');

@@ -9,15 +9,8 @@ import anyTest, { type TestFn } from 'ava';
 import { errorTable } from '../../proto/error.ts';
 import { takePorts } from '../ports.ts';
 import { skipIf } from '../skip.ts';
-import {
-  clientsMissing,
-  eventually,
-  patienceMs,
-  run,
-  shoalBin,
-  startCloud,
-  type TestCloud,
-} from './cloud.ts';
+import { until } from '../until.ts';
+import { clientsMissing, run, shoalBin, startCloud, type TestCloud } from './cloud.ts';
 
 const test = anyTest as TestFn<{ cloud: TestCloud }>;
 const absent = clientsMissing();
@@ -129,10 +122,10 @@ test.serial(
     let words = '';
     stranger.stderr.setEncoding('utf8').on('data', (text: string) => (words += text));
     try {
-      await eventually('the stranger is told', patienceMs, async () =>
+      await until('the stranger is told', { catches: true }, async () =>
         /"refused by host".*is not on the roster/.test(words),
       );
-      await eventually('the cluster says so too', patienceMs, () =>
+      await until('the cluster says so too', { catches: true }, () =>
         said(new RegExp(`"host refused: it is not on the roster".*${hostId}`)),
       );
     } finally {

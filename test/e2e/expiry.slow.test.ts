@@ -1,6 +1,7 @@
 /** One of two hosts whose time on the roster runs out: real agents. */
 import test from 'ava';
-import { eventually, patienceMs, startCloud } from './cloud.ts';
+import { until } from '../until.ts';
+import { startCloud } from './cloud.ts';
 
 test('expiry: of two hosts the one whose time has run out is drained first, and is out when the other has its share', async (t) => {
   t.timeout(600_000);
@@ -18,7 +19,7 @@ test('expiry: of two hosts the one whose time has run out is drained first, and 
     (JSON.parse(await shoal('host', 'list', '--output', 'json')) as { readonly name: string }[]).map(
       ({ name }) => name,
     );
-  await eventually('it is off the roster', patienceMs, async () => !(await names()).includes('shoal-2'));
+  await until('it is off the roster', { catches: true }, async () => !(await names()).includes('shoal-2'));
   const { members } = JSON.parse(await shoal('layout', 'show', '--output', 'json')) as {
     readonly members: readonly { readonly name: string }[];
   };

@@ -19,7 +19,8 @@ import test from 'ava';
 import { GiB, KiB, minuteMs } from '../../proto/units.ts';
 import { loopDisksMissing, openLoopDisk } from '../agents/loop-disk.ts';
 import { skipIf } from '../skip.ts';
-import { eventually, startCloud } from './cloud.ts';
+import { until } from '../until.ts';
+import { startCloud } from './cloud.ts';
 
 skipIf(test, loopDisksMissing())('a disk is added, drained and replaced while its host runs', async (t) => {
   await using parts = new AsyncDisposableStack();
@@ -65,11 +66,11 @@ skipIf(test, loopDisksMissing())('a disk is added, drained and replaced while it
   writeFileSync(join(root, `${pid}.json`), JSON.stringify(report));
   // Adding a disk makes the host ask all of them at once.
   await shoalOk('host', 'disk', 'add', 'shoal-2', second);
-  await eventually('the disk is named', minuteMs, async () =>
+  await until('the disk is named', { withinMs: minuteMs, catches: true }, async () =>
     (await cloud.health()).findings.some((text) => /second disk is failing: .*WD-1.*moves off/.test(text)),
   );
   t.log(await shoalOk('host', 'disk', 'list'));
-  await eventually('the other hosts have its share', 3 * minuteMs, async () => {
+  await until('the other hosts have its share', { withinMs: 3 * minuteMs, catches: true }, async () => {
     const { partitions } = await json('host', 'show', 'shoal-2');
     return partitions <= 1;
   });

@@ -11,7 +11,8 @@ import {
 } from '@aws-sdk/client-s3';
 import test from 'ava';
 import { receiver } from '../object/events/receiver.ts';
-import { eventually, startCloud } from './cloud.ts';
+import { until } from '../until.ts';
+import { startCloud } from './cloud.ts';
 
 /** The others look every 30 s, and a queue that a dead host holds is theirs after 45 s. */
 const takenOverMs = 120_000;
@@ -54,9 +55,13 @@ test('a host is killed after it answered: another delivers its events once the r
       },
     }),
   );
-  await eventually('the destination is tested', 10_000, async () => hook.received.length === 1);
+  await until(
+    'the destination is tested',
+    { withinMs: 10_000, catches: true },
+    async () => hook.received.length === 1,
+  );
   await second.send(new PutObjectCommand({ Bucket: 'told', Key: 'at-once', Body: 'x' }));
-  await eventually('an event comes', 10_000, async () => hook.told().length === 1);
+  await until('an event comes', { withinMs: 10_000, catches: true }, async () => hook.told().length === 1);
 
   await hook.down();
   for (let number = 0; number < 10; number++)
@@ -64,7 +69,12 @@ test('a host is killed after it answered: another delivers its events once the r
   await second.send(new DeleteObjectCommand({ Bucket: 'told', Key: '0' }));
   await cloud.shoalOk('dev', 'kill', 'shoal-2');
   await hook.up();
-  const tookMs = await eventually('all events', takenOverMs, async () => new Set(hook.told()).size === 12);
-  t.log(`${hook.told().length} deliveries of 12 events, ${tookMs} ms after the receiver was up`);
+  const upMs = Date.now();
+  await until(
+    'all events',
+    { withinMs: takenOverMs, catches: true },
+    async () => new Set(hook.told()).size === 12,
+  );
+  t.log(`${hook.told().length} deliveries of 12 events, ${Date.now() - upMs} ms after the receiver was up`);
   t.true(hook.told().includes('ObjectRemoved:Delete 0'));
 });

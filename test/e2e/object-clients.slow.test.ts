@@ -8,8 +8,9 @@ import { fileURLToPath } from 'node:url';
 import anyTest, { type TestFn } from 'ava';
 import { MiB } from '../../proto/units.ts';
 import { skipIf } from '../skip.ts';
+import { until } from '../until.ts';
 import { walkAwsSdk } from './aws-sdk.ts';
-import { eventually, patienceMs, type Ran, run, startCloud, type TestCloud } from './cloud.ts';
+import { type Ran, run, startCloud, type TestCloud } from './cloud.ts';
 import { openPrograms, type Programs, programsMissing } from './object-programs.ts';
 
 const absent = programsMissing();
@@ -163,7 +164,7 @@ withClients(
           `by-${host}`,
         ],
       ]);
-    await eventually('lines of three hosts', patienceMs, async () => {
+    await until('lines of three hosts', { catches: true }, async () => {
       await use.aws('s3', 'sync', '--no-progress', 's3://logs/logged', 'log-objects');
       const names = await readdir(use.file('log-objects'));
       const bodies = await Promise.all(
@@ -289,7 +290,7 @@ withClients(
     ]);
     // Awaited below; until then it must not be taken for one that nobody waits for.
     copies.catch(() => {});
-    await eventually('both are at work', patienceMs, async () => {
+    await until('both are at work', { catches: true }, async () => {
       const names = await use.s3cmd('ls', '--recursive', 's3://busy');
       return names.includes('/by-aws/') && names.includes('/by-rclone/');
     });

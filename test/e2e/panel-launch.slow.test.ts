@@ -12,8 +12,8 @@ import { catalogue } from '../../proto/catalogue.ts';
 import { scratch } from '../import/samples.ts';
 import { takePorts } from '../ports.ts';
 import { lacking } from '../skip.ts';
+import { until } from '../until.ts';
 import { panelSuite, password } from './browser.ts';
-import { eventually, patienceMs } from './cloud.ts';
 import { inspect } from './looks.ts';
 import {
   choose,
@@ -244,9 +244,9 @@ test("Prometheus answers the dashboard's queries with a line for each running se
     return (await fetch(`http://${address}/api/v1/query?${new URLSearchParams({ query })}`)).json();
   };
   const queries = dashboard.panels.flatMap(({ targets }) => targets);
-  await eventually(
+  await until(
     'the first scrape',
-    patienceMs,
+    { catches: true },
     async () => (await ask(queries[0])).data.result.length > 0,
   );
   for (const query of queries) t.is((await ask(query)).status, 'success');

@@ -3,8 +3,9 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { guestImage } from '../guest/guest.ts';
 import { lacking } from '../skip.ts';
+import { until } from '../until.ts';
 import { panelSuite, password } from './browser.ts';
-import { eventually, patienceMs, qemuMissing, run } from './cloud.ts';
+import { qemuMissing, run } from './cloud.ts';
 import { inspect } from './looks.ts';
 import {
   choose,
@@ -62,7 +63,7 @@ test('the user uploads an image, and the launch form’s defaults give a server 
     'ssh ',
     'ssh -oBatchMode=yes -oStrictHostKeyChecking=no -oUserKnownHostsFile=/dev/null -oConnectTimeout=10 ',
   );
-  await eventually('the SSH command logs in', patienceMs, async () => {
+  await until('the SSH command logs in', { catches: true }, async () => {
     const { out, err } = await run('sh', ['-ec', `${batch} cat /tmp/note`], {}, panels.cloud.directory);
     if (out !== 'ü from user data\n') throw new Error(err);
     return true;
@@ -114,7 +115,7 @@ test('the user attaches a volume, the guest writes to it, and the graphs show th
     'diskWrittenBytesPerSecond',
     ...(process.getuid() === 0 ? ['sentBytesPerSecond'] : []),
   ];
-  await eventually('the history has the load', patienceMs, async () => {
+  await until('the history has the load', { catches: true }, async () => {
     const { samples } = await request(page, 'GET', `/compute/v2.1/servers/${id}/shoal-usage`);
     return figures.every((name) => samples.some((sample) => sample[name] > 0));
   });

@@ -7,7 +7,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
 import { KiB, minuteMs } from '../../proto/units.ts';
 import { lacking, skipIf } from '../skip.ts';
-import { eventually, patienceMs, run, shoalBin, startCloud } from './cloud.ts';
+import { until } from '../until.ts';
+import { run, shoalBin, startCloud } from './cloud.ts';
 
 /** In a row, in a replicated chunk, and in fragments. */
 const kinds = [
@@ -93,34 +94,37 @@ skipIf(test, lacking('qemu-utils'))(
     await volumeIo(cloud, 'write -P 1 0 6M');
     t.like(await cloud.shoal('layout', 'partitions', '300'), { status: 2 });
 
-    const until = async (what, holds) => {
+    const underLoad = async (what, holds) => {
       let isOver = false;
       const running = load(() => isOver, 200);
-      await eventually(what, patienceMs, holds).finally(() => {
+      await until(what, { catches: true }, holds).finally(() => {
         isOver = true;
         return running;
       });
     };
     await cloud.shoalOk('layout', 'partitions', '1024');
-    await until('the partitions are split', async () => (await json('layout', 'show')).partitionBits === 10);
+    await underLoad(
+      'the partitions are split',
+      async () => (await json('layout', 'show')).partitionBits === 10,
+    );
     isHostDown = true;
     const before = made;
     await cloud.shoalOk('dev', 'kill', 'shoal-4');
-    await until('requests went on without a host', async () => made > before + 60);
+    await underLoad('requests went on without a host', async () => made > before + 60);
     t.regex((await cloud.health()).findings.join(), /Growing to 1024 partitions/);
     await cloud.shoalOk('dev', 'start', 'shoal-4');
-    await eventually('it is back', patienceMs, async () =>
+    await until('it is back', { catches: true }, async () =>
       (await cloud.hosts()).every(({ state }) => state === 'alive'),
     );
     isHostDown = false;
     await volumeIo(cloud, 'read -P 1 0 6M', 'write -P 2 4M 6M');
-    await until('all partitions are placed', async () => {
+    await underLoad('all partitions are placed', async () => {
       const { partitionsPlaced, settled } = await json('layout', 'show');
       return partitionsPlaced === 1_024 && settled;
     });
-    await eventually(
+    await until(
       'the cluster is healthy',
-      patienceMs,
+      { catches: true },
       async () => (await cloud.health()).status === 'green',
     );
 

@@ -3,8 +3,9 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { WebSocket } from 'ws';
+import { until } from '../until.ts';
 import { panelSuite } from './browser.ts';
-import { eventually, patienceMs, shoalBin } from './cloud.ts';
+import { shoalBin } from './cloud.ts';
 import { choose, fill, finishDialog, gone, row, see, visit } from './steps.ts';
 import { addTenant } from './tenant.ts';
 
@@ -12,7 +13,7 @@ const { panels, test } = panelSuite({ hosts: 3, hasFakeHypervisor: true });
 const leftovers = async () =>
   (await panels.cloud.health()).findings.filter((text) => text.startsWith('Deleted project'));
 const untilLeftovers = (count) =>
-  eventually(`${count} findings`, patienceMs, async () => (await leftovers()).length === count);
+  until(`${count} findings`, { catches: true }, async () => (await leftovers()).length === count);
 const shoot = (page, name) =>
   process.env.SHOAL_SCREENSHOTS &&
   page.screenshot({ path: join(process.env.SHOAL_SCREENSHOTS, `${name}.png`) });
@@ -88,10 +89,14 @@ test("a deleted project's URLs end on every host, and its purge survives a host 
   const deleted = await cloud.shoal('project', 'delete', 'reef', '--output', 'json');
   t.like(deleted, { status: 0, out: '' });
   t.true(deleted.err.includes(`shoal project delete ${reef.id} --purge`));
-  await eventually('the object is refused', patienceMs, async () =>
+  await until('the object is refused', { catches: true }, async () =>
     (await statuses()).every((status) => status === 401),
   );
-  await eventually('the console is closed', patienceMs, async () => session.readyState === WebSocket.CLOSED);
+  await until(
+    'the console is closed',
+    { catches: true },
+    async () => session.readyState === WebSocket.CLOSED,
+  );
   await t.throwsAsync(once(new WebSocket(url), 'open'), { message: /401/ });
   await untilLeftovers(1);
   t.regex(

@@ -4,7 +4,8 @@ import { join } from 'node:path';
 import test from 'ava';
 import { guestImage } from '../guest/guest.ts';
 import { skipIf } from '../skip.ts';
-import { eventually, patienceMs, qemuMissing, run, shoalBin, startCloud } from './cloud.ts';
+import { until } from '../until.ts';
+import { qemuMissing, run, shoalBin, startCloud } from './cloud.ts';
 
 const [, launch, killAgent, cutPower] = [
   ...readFileSync('README.md', 'utf8').matchAll(/```sh\n(.*?)```/gs),
@@ -36,7 +37,7 @@ skipIf(test, qemuMissing() || (process.getuid() !== 0 && 'it needs root'))(
     const hostOfServer = async () =>
       JSON.parse(await sh('shoal server show dory --output json'))['OS-EXT-SRV-ATTR:host'];
     const untilGreen = () =>
-      eventually('green', patienceMs, async () => (await cloud.health()).status === 'green');
+      until('green', { catches: true }, async () => (await cloud.health()).status === 'green');
 
     await sh(/^shoal launch .*/m.exec(launch)[0]);
     t.regex(await sh(killAgent), /README\.md/);

@@ -4,7 +4,8 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
 import { ownTime } from '../own-time.ts';
-import { eventually, patienceMs, startCloud } from './cloud.ts';
+import { until } from '../until.ts';
+import { startCloud } from './cloud.ts';
 
 /** The promise. */
 const cutOffMs = 5_000;
@@ -49,24 +50,27 @@ test('removal: a removed host is cut off everywhere within 5 s, also by a host t
   t.is(answer.status, 204);
   {
     using lived = ownTime(...['shoal-1', 'shoal-3'].map((name) => host(name).apiUrl));
-    for (const name of ['shoal-1', 'shoal-3'])
-      t.log(`${name}: ${await eventually(`${name} cuts it off`, cutOffMs, () => isCut(name), lived.ms)} ms`);
+    for (const name of ['shoal-1', 'shoal-3']) {
+      await until(`${name} cuts it off`, { withinMs: cutOffMs, catches: true, nowMs: lived.ms }, () =>
+        isCut(name),
+      );
+      t.log(`${name}: ${Math.round(lived.ms())} ms`);
+    }
   }
   await sleep(2_000);
   process.kill(host('shoal-2').pid, 'SIGCONT');
   {
     using lived = ownTime(host('shoal-2').apiUrl);
-    const tookMs = await eventually(
+    await until(
       'the one that slept cuts it off',
-      cutOffMs,
+      { withinMs: cutOffMs, catches: true, nowMs: lived.ms },
       () => isCut('shoal-2'),
-      lived.ms,
     );
-    t.log(`shoal-2, once awake: ${tookMs} ms`);
+    t.log(`shoal-2, once awake: ${Math.round(lived.ms())} ms`);
   }
 
   for (const name of ['shoal-1', 'shoal-2', 'shoal-3'])
-    await eventually(`${name} lists it no more`, patienceMs, async () => !(await lists(name)));
+    await until(`${name} lists it no more`, { catches: true }, async () => !(await lists(name)));
   const status = await put('shoal-4', 'after').catch(() => 0);
   t.true(status !== 201, `the removed host answered ${status}`);
   const events = JSON.parse(await cloud.shoalOk('event', 'list', '--limit', '500', '--output', 'json')) as {
@@ -76,9 +80,9 @@ test('removal: a removed host is cut off everywhere within 5 s, also by a host t
   const about = events.filter(({ target }) => target === removed.hostId).map(({ action }) => action);
   for (const action of ['roster.add', 'host.remove', 'roster.remove'])
     t.is(about.filter((one) => one === action).length, 1, action);
-  await eventually(
+  await until(
     'the three others are whole again',
-    patienceMs,
+    { catches: true },
     async () => (await cloud.health()).status === 'green',
   );
 });

@@ -19,9 +19,9 @@ import { minuteMs } from '../../proto/units.ts';
 import { fixedKeyring } from '../fake/keyring.ts';
 import { recordingRuntime } from '../peer/cluster.ts';
 import { lacking, skipIf } from '../skip.ts';
+import { until } from '../until.ts';
 import {
   clientsMissing,
-  eventually,
   type HostRow,
   openstackProgram,
   run,
@@ -70,7 +70,7 @@ const serveVolume = async (t, host) => {
   const child = spawn(process.execPath, [shoalBin, ...words], { stdio: ['ignore', 'ignore', 'inherit'] });
   const exited = once(child, 'exit');
   t.teardown(() => void child.kill());
-  await eventually('the volume is served', minuteMs, async () => existsSync(socket));
+  await until('the volume is served', { withinMs: minuteMs, catches: true }, async () => existsSync(socket));
   return {
     async io(...commands) {
       const options = commands.flatMap((command) => ['-c', command]);

@@ -4,7 +4,6 @@ import { randomBytes } from 'node:crypto';
 import { globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
 import { GiB, MiB, minuteMs } from '../../proto/units.ts';
 import { current, makeHost } from '../agents/host.ts';
@@ -32,7 +31,7 @@ const ip = (words) => execFileSync('ip', words.split(' '));
 const inside = (host, ...words) => run('env', [...prefixes.get(host), ...words]);
 const cableOf = ({ index }) => `${bridge}h${index}`;
 const storageOf = ({ index }) => `198.51.100.${index}`;
-const waitFor = (what, look) => until(what, async () => (await look()) || sleep(1_000, false), 3 * minuteMs);
+const slowly = { withinMs: 3 * minuteMs, everyMs: 1_000 };
 
 const call = async (method, path, json, host = hosts[0]) => {
   const headers = { 'content-type': 'application/json', 'openstack-api-version': 'compute 2.25' };
@@ -45,7 +44,7 @@ const call = async (method, path, json, host = hosts[0]) => {
 };
 const health = async () => (await call('GET', '/cluster/v1/health')).health;
 const green = () =>
-  waitFor('green', async () => {
+  until('green', slowly, async () => {
     const { status, hosts: counts } = await health();
     return (
       status === 'green' && counts.alive === 3 && (await call('GET', '/cluster/v1/layout')).layout.settled
@@ -132,7 +131,7 @@ const boot = async (rootDisk) => {
   ).server;
   const path = `/compute/v2.1/servers/${id}`;
   const reaches = (status) =>
-    waitFor(status, async () => {
+    until(status, slowly, async () => {
       const { server } = await call('GET', path);
       if (server.status === 'ERROR') throw new Error(server.fault.message);
       const isThere = server.status === status && !server['OS-EXT-STS:task_state'];
@@ -140,7 +139,9 @@ const boot = async (rootDisk) => {
     });
   const folderOn = (host) => join(host.dataDir, 'machines', id);
   const host = await reaches('ACTIVE');
-  await waitFor('the guest', () => readFileSync(join(folderOn(host), 'console.log'), 'latin1').includes('#'));
+  await until('the guest', slowly, () =>
+    readFileSync(join(folderOn(host), 'console.log'), 'latin1').includes('#'),
+  );
   /** Writes new random bytes to the root disk, as the guest would. */
   const write = async (format, target, on) => {
     writeFileSync(join(directory, 'random'), randomBytes(size));
@@ -194,7 +195,7 @@ step('a host of the last release takes part at its first address, and can be upg
     await host.enter(current, 'join', token, '--storage-address', storageOf(host));
     await host.start();
   }
-  await waitFor('three replicas', async () => {
+  await until('three replicas', slowly, async () => {
     const { layout } = await call('GET', '/cluster/v1/layout');
     return layout.settled && layout.replicas === 3;
   });
@@ -249,7 +250,7 @@ step('a host that loses the storage network uses the first, with a finding, unti
   await carries(t, 'an object and a volume, as the network fails', { first: 2 }, () =>
     Promise.all([upload(host), writeVolume()]),
   );
-  const findings = await waitFor('the findings', async () => {
+  const findings = await until('the findings', slowly, async () => {
     const found = (await health()).details.filter(({ code }) => code === 'STORAGE_NETWORK_PROBLEM');
     return found.length === 2 && found.every(({ subject }) => subject.name === host.name) && found;
   });
@@ -266,7 +267,7 @@ step('the address can be changed and removed under a running guest', async (t) =
   const other = hosts.findLast((host) => host !== guest.host);
   const processes = other.diskProcessIds();
   await restartWith(other, '198.51.100.102');
-  await waitFor('the finding', async () =>
+  await until('the finding', slowly, async () =>
     (await health()).findings.some((text) =>
       text.includes('198.51.100.102:9703: this machine does not have'),
     ),

@@ -8,7 +8,8 @@ import test from 'ava';
 import { minuteMs } from '../../proto/units.ts';
 import { takePorts } from '../ports.ts';
 import { lacking, skipIf } from '../skip.ts';
-import { eventually, startCloud } from './cloud.ts';
+import { until } from '../until.ts';
+import { startCloud } from './cloud.ts';
 
 const openRsyslog = async (t) => {
   const directory = mkdtempSync(join(tmpdir(), 'syslog-'));
@@ -60,7 +61,7 @@ skipIf(test, lacking('rsyslog-gnutls'))(
     const hasAllEvents = async () => {
       const events = JSON.parse(await cloud.shoalOk('event', 'list', '--limit', '1000', '--output', 'json'));
       const wanted = events.map((event) => JSON.stringify(event));
-      await eventually('all events', 2 * minuteMs, async () => {
+      await until('all events', { withinMs: 2 * minuteMs, catches: true }, async () => {
         const got = rsyslog.lines().map((line) => JSON.stringify(JSON.parse(line.slice(line.indexOf('{')))));
         return wanted.every((event) => got.includes(event));
       });
@@ -68,7 +69,7 @@ skipIf(test, lacking('rsyslog-gnutls'))(
     };
 
     await cloud.shoalOk('config', 'set', 'syslog', JSON.stringify(rsyslog.anonymous));
-    await eventually('the refusal is reported', minuteMs, isReported);
+    await until('the refusal is reported', { withinMs: minuteMs, catches: true }, isReported);
     await cloud.shoalOk(
       'config',
       'set',
@@ -80,12 +81,16 @@ skipIf(test, lacking('rsyslog-gnutls'))(
 
     await rsyslog.stop();
     await cloud.shoalOk('project', 'create', 'während');
-    await eventually('the outage is reported', minuteMs, isReported);
+    await until('the outage is reported', { withinMs: minuteMs, catches: true }, isReported);
     const [sender] = (await cloud.hosts()).toSorted((a, b) => (a.hostId < b.hostId ? -1 : 1));
     await cloud.shoalOk('dev', 'kill', sender.name);
     rsyslog.start();
     t.true((await hasAllEvents()).some(({ action }) => action === 'project.create'));
-    await eventually('health has recovered', minuteMs, async () => !(await isReported()));
+    await until(
+      'health has recovered',
+      { withinMs: minuteMs, catches: true },
+      async () => !(await isReported()),
+    );
     for (const line of rsyslog.lines()) t.regex(line, /^shoal-\d \{/);
   },
 );

@@ -2,7 +2,7 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { passwordAuth } from '../identity/world.ts';
-import { eventually, patienceMs } from './cloud.ts';
+import { until } from '../until.ts';
 
 export const addTenant = async (cloud, name) => {
   const file = join(cloud.directory, 'password');
@@ -34,9 +34,9 @@ export const addTenant = async (cloud, name) => {
     return text.startsWith('{') ? JSON.parse(text) : text;
   };
   const reach = (path, kind, status) =>
-    eventually(
+    until(
       `${path} is ${status}`,
-      patienceMs,
+      { catches: true },
       async () => (await call('GET', path))[kind].status === status,
     );
   const create = async (path, kind, fields, status) => {

@@ -3,7 +3,8 @@ import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import test from 'ava';
 import { bytesAt, damageAt, emptyContainers, recordsIn } from '../chunk/stored.ts';
-import { eventually, patienceMs, startCloud } from './cloud.ts';
+import { until } from '../until.ts';
+import { startCloud } from './cloud.ts';
 
 const objects = 8;
 
@@ -48,9 +49,9 @@ test('shoal repair, shoal scrub: damage and loss on a disk are found, mended and
   const folderOf = async (name: string) => join((await cloud.host(name)).dataDir, 'chunks');
   const recordsOf = async (name: string) => recordsIn(await folderOf(name));
   for (const name of ['shoal-2', 'shoal-3'])
-    await eventually(
+    await until(
       `${name} has all chunks`,
-      patienceMs,
+      { catches: true },
       async () => (await recordsOf(name)).length === objects,
     );
 
@@ -61,14 +62,14 @@ test('shoal repair, shoal scrub: damage and loss on a disk are found, mended and
     (await cloud.shoal('scrub', 'run', '--cloud', 'shoal-1')).err,
     /^Started on 3 hosts\. "shoal scrub status"/,
   );
-  await eventually('a pass has found it', patienceMs, async () => {
+  await until('a pass has found it', { catches: true }, async () => {
     const { lastPass } = await of<ScrubState>('scrub', 'shoal-2');
     return lastPass?.damaged === 1 && lastPass.chunks === objects;
   });
-  await eventually('it is mended', patienceMs, async () =>
+  await until('it is mended', { catches: true }, async () =>
     (await recordsOf('shoal-2')).some((record) => bytesAt(record).equals(good)),
   );
-  await eventually('and counted', patienceMs, async () => {
+  await until('and counted', { catches: true }, async () => {
     const { damaged, repairedBytes } = await of<RepairState>('repair', 'shoal-2');
     return damaged === 0 && repairedBytes >= good.length;
   });
@@ -77,12 +78,12 @@ test('shoal repair, shoal scrub: damage and loss on a disk are found, mended and
   emptyContainers(await folderOf('shoal-3'));
   await shoal('scrub', 'run');
   t.deepEqual(JSON.parse(await shoal('repair', 'run', '--output', 'json')), { hosts: 3 });
-  await eventually(
+  await until(
     'all chunks are back',
-    patienceMs,
+    { catches: true },
     async () => (await recordsOf('shoal-3')).length === objects,
   );
-  await eventually('nothing is missing', patienceMs, async () => {
+  await until('nothing is missing', { catches: true }, async () => {
     const { missing, damaged } = await of<RepairState>('repair', 'shoal-3');
     return missing + damaged === 0;
   });
@@ -94,7 +95,7 @@ test('shoal repair, shoal scrub: damage and loss on a disk are found, mended and
   if (!pid) return t.fail('shoal-3 runs');
   process.kill(pid, 'SIGSTOP');
   try {
-    await eventually('a host that is asleep is shown without a state', patienceMs, async () => {
+    await until('a host that is asleep is shown without a state', { catches: true }, async () => {
       const all = await rows<RepairState>('repair');
       return all.length === 3 && all.every(({ name, state }) => (state === null) === (name === 'shoal-3'));
     });

@@ -2,28 +2,19 @@
 import { randomBytes } from 'node:crypto';
 import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
 import { MiB, minuteMs, secondMs } from '../../proto/units.ts';
 import { recordsIn } from '../chunk/stored.ts';
 import { notIsolated } from '../fabric/box.ts';
 import { startDevCloud } from '../network/dev-cloud.ts';
 import { lacking, skipIf } from '../skip.ts';
-import { eventually } from './cloud.ts';
+import { until } from '../until.ts';
 
 process.env.SHOAL_TEST_REMOVAL_MS = String(40 * secondMs);
 process.env.NODE_OPTIONS = `${process.env.NODE_OPTIONS ?? ''} --import ${import.meta.resolve('./short-removal.ts')}`;
 
 const obstacle = notIsolated() || lacking('qemu-system-x86') || (process.getuid() !== 0 && 'it needs root');
-const waitFor = async (what, look) => {
-  let found: unknown;
-  await eventually(what, 2 * minuteMs, async () => {
-    found = await look();
-    return found || sleep(secondMs, false);
-  });
-  console.log(`${Math.round(performance.now() / secondMs)} s: ${what}`);
-  return found;
-};
+const slowly = { withinMs: 2 * minuteMs, everyMs: secondMs, catches: true };
 const filesIn = (host, folder) => readdirSync(join(host.dataDir, folder), { recursive: true });
 const chunksOn = (host) => recordsIn(join(host.dataDir, 'chunks')).map(({ name }) => name);
 
@@ -48,15 +39,15 @@ skipIf(test.serial, obstacle)('a disk whose log is on two dead hosts starts at o
   t.regex((await shoal(...repair)).err, /is not waiting/);
 
   await Promise.all([writer, partner].map(({ name }) => cloud.shoalOk('dev', 'kill', name, '--power')));
-  const { text } = await waitFor('health names the disk', () => findingOf('DISK_LOG_UNREACHABLE'));
+  const { text } = await until('health names the disk', slowly, () => findingOf('DISK_LOG_UNREACHABLE'));
   t.log(text);
   for (const part of [id, writer.name, partner.name, `shoal ${repair.join(' ')}`])
     t.true(text.includes(part));
 
-  const stalled = await waitFor('the layout has dropped them', () => findingOf('REBALANCING_STALLED'));
+  const stalled = await until('the layout has dropped them', slowly, () => findingOf('REBALANCING_STALLED'));
   t.true(stalled.text.includes(writer.name) && stalled.text.includes(partner.name));
   t.truthy(await findingOf('QUORUM_LOST'));
-  await waitFor('every chunk has three copies', () =>
+  await until('every chunk has three copies', slowly, () =>
     live.every((host) => imageChunks.isSubsetOf(new Set(chunksOn(host)))),
   );
   t.log((await shoal('repair', 'status')).out, (await shoal('health')).out);
@@ -68,11 +59,11 @@ skipIf(test.serial, obstacle)('a disk whose log is on two dead hosts starts at o
     const { server } = await cloud.nova('GET', `/servers/${id}`, undefined, live[0]);
     return server.status === 'ACTIVE' && live.some(({ name }) => name === server['OS-EXT-SRV-ATTR:host']);
   };
-  await waitFor('the server has failed over', isMoved);
-  await waitFor('the finding is gone', async () => !(await findingOf('DISK_LOG_UNREACHABLE')));
+  await until('the server has failed over', slowly, isMoved);
+  await until('the finding is gone', slowly, async () => !(await findingOf('DISK_LOG_UNREACHABLE')));
   t.regex((await shoal('event', 'list')).out, /repair\.disk/);
 
   await Promise.all([writer, partner].map(({ name }) => cloud.shoalOk('dev', 'start', name)));
-  await waitFor('health is green', async () => (await json('health')).status === 'green');
+  await until('health is green', slowly, async () => (await json('health')).status === 'green');
   t.true(await isMoved());
 });

@@ -1,5 +1,5 @@
 /** Web servers in guests, seen from outside the cloud. */
-import { eventually, patienceMs } from './cloud.ts';
+import { until } from '../until.ts';
 
 /** A script that serves the server's name over HTTP on these ports. */
 export const webServer = (...ports) =>
@@ -13,7 +13,7 @@ export const visit = async (address, port) => {
 
 /** Waits until ten connections in a row reach exactly these servers. */
 export const spreadsOver = (address, port, names) =>
-  eventually(`${address}:${port} leads to ${names}`, patienceMs, async () => {
+  until(`${address}:${port} leads to ${names}`, { catches: true }, async () => {
     const seen = new Set();
     for (let count = 0; count < 10; count++) seen.add(await visit(address, port));
     if ([...seen].sort().join() !== names.join()) throw new Error(`it leads to ${[...seen]}`);

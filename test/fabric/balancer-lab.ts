@@ -20,7 +20,6 @@ import { until } from '../until.ts';
 import { openBox, sh } from './box.ts';
 
 export const waitMs = 60_000;
-export const soon = (what, look) => until(what, look, waitMs);
 export const target = (address, port = 80) =>
   address.includes(':') ? `[${address}]:${port}` : `${address}:${port}`;
 
@@ -247,7 +246,7 @@ export const openBalancerLab = async (hostCount, settings = {}) => {
     },
     /** Resolves with the load balancer when its answering host has reported on the latest change. */
     settled: (id, token?) =>
-      soon('the load balancer is applied', async () => {
+      until('the load balancer is applied', waitMs, async () => {
         const balancer = await octavia(`GET /loadbalancers/${id}`, undefined, token);
         return !balancer.provisioning_status.startsWith('PENDING') && balancer;
       }),

@@ -4,20 +4,26 @@ import { run } from '../../agent/base/command.ts';
 import { inside } from '../../agent/fabric/system/command.ts';
 import { ports } from '../../agent/network/model/collections.ts';
 import { lacking, skipIf } from '../skip.ts';
-import { hold, namesAt, openBalancerLab, soon, target } from './balancer-lab.ts';
+import { until } from '../until.ts';
+import { hold, namesAt, openBalancerLab, target, waitMs } from './balancer-lab.ts';
 import { notIsolated, sh } from './box.ts';
 
 const test = skipIf(ava.serial, notIsolated() || lacking('nftables', 'dnsmasq-base', 'socat', 'haproxy'));
 const world = {};
 ava.after.always(() => world.lab?.close());
 
-const serves = (box, at) => soon(`${at} answers`, async () => `${await namesAt(box, at, 1, 1)}` === 'member');
+const serves = (box, at) =>
+  until(`${at} answers`, waitMs, async () => `${await namesAt(box, at, 1, 1)}` === 'member');
 const hostsOf = (balancer) =>
-  soon('it has a standby', async () => (await balancer.placed()).every(Boolean) && balancer.placed());
+  until(
+    'it has a standby',
+    waitMs,
+    async () => (await balancer.placed()).every(Boolean) && balancer.placed(),
+  );
 /** The standby's copy is ready when it reaches the member. */
 const readyHostsOf = async (balancer) => {
   const hosts = await hostsOf(balancer);
-  await soon('both copies stand', () =>
+  await until('both copies stand', waitMs, () =>
     hosts.every((host) => world.lab.namespaces(`balancer-${balancer.id}`).some((each) => each.host === host)),
   );
   return hosts;
@@ -68,8 +74,9 @@ test('when the answering host dies, the standby takes the floating IP, and clien
   const allow = (allowed_cidrs) =>
     web.edit(`PUT /listeners/${web.listeners[0].id}`, { listener: { allowed_cidrs } });
   await allow([`${gatewayIp}/32`, subnet.cidr]);
-  await soon(
+  await until(
     'outsiders are refused',
+    waitMs,
     async () => (await namesAt(internet, target(address), 1, 1)).length === 0,
   );
   await serves(member, target(address));
@@ -79,7 +86,7 @@ test('when the answering host dies, the standby takes the floating IP, and clien
 
   await first.powerOff();
   first.seem('suspect');
-  await soon('the standby answers', async () => (await web.placed())[0] === second);
+  await until('the standby answers', waitMs, async () => (await web.placed())[0] === second);
   await serves(internet, target(address));
   first.seem('dead');
   t.deepEqual(await hostsOf(web), [second, third]);
@@ -91,12 +98,14 @@ test('when the answering host dies, the standby takes the floating IP, and clien
   await outsider.next();
   first.isCutOff = true;
   await first.start();
-  await soon('it has built its switch', () => lab.namespaces('router-').some(({ host }) => host === first));
+  await until('it has built its switch', waitMs, () =>
+    lab.namespaces('router-').some(({ host }) => host === first),
+  );
   await first.fabric.namespace();
   t.is(await announced(), 0);
   first.isCutOff = false;
   first.seem('alive');
-  await soon('it has given back its ports', async () =>
+  await until('it has given back its ports', waitMs, async () =>
     (await ports.all(lab.store.reader())).every(({ hostId }) => hostId !== first.id),
   );
   t.is(await outsider.say('still'), 'still');
@@ -112,7 +121,7 @@ test('a host that is cut off, or frozen too, stops answering for the floating IP
   const [old, standby] = await readyHostsOf(web);
   await old.stop();
   await cutOff(old);
-  await soon('the standby answers', async () => (await web.placed())[0] === standby);
+  await until('the standby answers', waitMs, async () => (await web.placed())[0] === standby);
   await serves(internet, target(address));
   t.is(await answerers(address), 1);
   // A restart without a quorum does not bring its claim back.
@@ -137,10 +146,10 @@ test('a VIP on a provider network is shown by one host, also after a failover, i
     const isFour = vipSubnet === external;
     if (isFour) t.is(await answerers(one.vip_address), 1);
     await cutOff(old);
-    await soon('the standby answers', async () => (await one.placed())[0] === standby);
+    await until('the standby answers', waitMs, async () => (await one.placed())[0] === standby);
     // Both answer until the standby has announced the address.
     const switched = lab.namespaces('switch').find(({ host }) => host === old);
-    await soon('the old host has yielded', async () =>
+    await until('the old host has yielded', waitMs, async () =>
       (await run(inside(switched, ['nft', 'list set bridge claims ports']))).includes('elements'),
     );
     await serves(internet, one.at);
@@ -160,6 +169,10 @@ test('without a host that can run it, a load balancer is in ERROR until there is
   const one = await lab.balancer(subnet, [member.member()]);
   t.is(one.provisioning_status, 'ERROR');
   for (const host of lab.hosts) await host.publish();
-  await soon('it is ACTIVE', async () => (await lab.settled(one.id)).provisioning_status === 'ACTIVE');
+  await until(
+    'it is ACTIVE',
+    waitMs,
+    async () => (await lab.settled(one.id)).provisioning_status === 'ACTIVE',
+  );
   await serves(member, one.at);
 });

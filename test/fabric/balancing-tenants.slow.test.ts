@@ -8,7 +8,8 @@ import { startSweeper } from '../../agent/network/service/sweeper.ts';
 import { fakeRuntime } from '../fake/http.ts';
 import { lacking, skipIf } from '../skip.ts';
 import { testMembers } from '../table/network.ts';
-import { namesAt, openBalancerLab, soon } from './balancer-lab.ts';
+import { until } from '../until.ts';
+import { namesAt, openBalancerLab, waitMs } from './balancer-lab.ts';
 import { notIsolated } from './box.ts';
 
 const test = skipIf(ava.serial, notIsolated() || lacking('nftables', 'dnsmasq-base', 'socat', 'haproxy'));
@@ -17,7 +18,7 @@ ava.after.always(() => world.lab?.close());
 
 const portConnections = 256;
 const serves = (box, { at }, name) =>
-  soon(`${at} answers`, async () => `${await namesAt(box, at, 1, 1)}` === name);
+  until(`${at} answers`, waitMs, async () => `${await namesAt(box, at, 1, 1)}` === name);
 
 test("another project's server on a shared network gets no copy, and is served by the answering host", async (t) => {
   const lab = await openBalancerLab(3, { portConnections });
@@ -25,8 +26,9 @@ test("another project's server on a shared network gets no copy, and is served b
   const { id } = await lab.api.create('network', { shared: true }, 'admin');
   const shared = await lab.subnet('10.0.0.0/24', { network_id: id }, 'admin');
   const mine = await lab.balancer(shared, []);
-  const placed = await soon(
+  const placed = await until(
     'it has a standby',
+    waitMs,
     async () => (await mine.placed()).every(Boolean) && mine.placed(),
   );
   const own = await lab.subnet('10.0.1.0/24');
@@ -86,7 +88,11 @@ test('a load balancer that cannot be applied fails alone', async (t) => {
   );
   await Promise.all([serves(b, mine, a.name), serves(b, modest, 'b')]);
   await run(inside(copy, ['nft', 'delete table inet flows']));
-  await soon('it has recovered', async () => (await lab.settled(broken.id)).provisioning_status === 'ACTIVE');
+  await until(
+    'it has recovered',
+    waitMs,
+    async () => (await lab.settled(broken.id)).provisioning_status === 'ACTIVE',
+  );
   t.deepEqual(lab.problems(), []);
 });
 
@@ -107,7 +113,7 @@ test('the source ports of a removed host are swept away, and those of the others
   };
   const sweeper = startSweeper(fakeRuntime(), members, lab.store, fixedFormats(8));
   t.teardown(sweeper.stop);
-  await soon('its ports are gone', async () => {
+  await until('its ports are gone', waitMs, async () => {
     sweeper.poke();
     return !(await sourceHosts()).has(third.id);
   });

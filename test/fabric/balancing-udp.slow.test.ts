@@ -4,7 +4,8 @@ import ava from 'ava';
 import { run } from '../../agent/base/command.ts';
 import { inside } from '../../agent/fabric/system/command.ts';
 import { lacking, skipIf } from '../skip.ts';
-import { hold, namesAt, openBalancerLab, soon } from './balancer-lab.ts';
+import { until } from '../until.ts';
+import { hold, namesAt, openBalancerLab, waitMs } from './balancer-lab.ts';
 import { notIsolated } from './box.ts';
 
 const test = skipIf(ava.serial, notIsolated() || lacking('nftables', 'dnsmasq-base', 'socat', 'haproxy'));
@@ -18,15 +19,16 @@ const flows = async (box, { vip_address }, count, seconds = 5) => {
   return (await box.sh(`bash -c 'for each in $(seq ${count}); do ${one}; done'`)).split('\n');
 };
 const gets = (box, balancer, names) =>
-  soon(
+  until(
     `flows go to ${names}`,
+    waitMs,
     async () => `${(await flows(box, balancer, names.length, 1)).sort()}` === `${names}`,
   );
 /** Waits for every copy. A flow that began at the answering host's would be balanced again at its own host's. */
 const udp = async (subnet, members, fields = {}) => {
   const balancer = await world.lab.balancer(subnet, members, { protocol: 'UDP', ...fields });
   for (const { fabric } of world.lab.hosts)
-    await soon('the host runs its copy', () => fabric.balancerStatistics(balancer.id));
+    await until('the host runs its copy', waitMs, () => fabric.balancerStatistics(balancer.id));
   return balancer;
 };
 
@@ -95,13 +97,15 @@ test('a flow keeps its member through a change and a restart, and moves when tha
   for (let round = 0; round < 3; round++) t.is(await flow.say(''), 'b');
 
   await dns.setMembers([a, c].map(({ member }) => member(53)));
-  const next = await soon('the flow has moved', async () => (await flow.say('', 1_000))?.replace('b', ''));
+  const next = await until('the flow has moved', waitMs, async () =>
+    (await flow.say('', 1_000))?.replace('b', ''),
+  );
   const [failing, other] = next === 'a' ? [a, c] : [c, a];
   // The client's datagrams, which are a newline, get no error, because its socket would end.
   await failing.sh(
     `nft 'table inet dead { chain in { type filter hook input priority 0; udp dport 53 @th,64,8 0x0a drop; udp dport 53 reject; }; }'`,
   );
-  await soon('the flow has moved again', async () => (await flow.say('', 1_000)) === other.name);
+  await until('the flow has moved again', waitMs, async () => (await flow.say('', 1_000)) === other.name);
   await a.host.stop();
   await a.host.start();
   await dns.edit(`PUT /loadbalancers/${dns.id}`, { loadbalancer: { name: 'restarted' } });
@@ -125,7 +129,7 @@ test("a flow lasts while its member sends, and is tracked for its listener's tim
   const members = [b, c].map(({ member }) => member(54));
   const brief = await udp(subnet, members, { listener: { timeout_client_data: 3_000 } });
   const flow = hold(a, `UDP:${brief.at}`);
-  const name = await soon('a member answers', () => flow.say('1', 2_000));
+  const name = await until('a member answers', waitMs, () => flow.say('1', 2_000));
   t.is(await flow.say('10'), name);
   for (let line = 1; line < 10; line++) t.is(await flow.next(), name);
   t.is(await flow.say('1'), name);
@@ -134,7 +138,7 @@ test("a flow lasts while its member sends, and is tracked for its listener's tim
   const lasting = await udp(subnet, [b.member(53)], { listener: { timeout_client_data: 600_000 } });
   const endless = await udp(subnet, [c.member(53)], { listener: { timeout_client_data: 0 } });
   const question = hold(a, `UDP:${lasting.at},sourceport=4321`);
-  await soon('it answers', () => question.say('', 1_000));
+  await until('it answers', waitMs, () => question.say('', 1_000));
   await gets(a, endless, ['c']);
   const { floating_ip_address: publicIp } = await lab.api.create('floatingip', {
     floating_network_id: external.network_id,
@@ -150,7 +154,7 @@ test("a flow lasts while its member sends, and is tracked for its listener's tim
         command,
       ),
     );
-  await soon('both are loaded', async () =>
+  await until('both are loaded', waitMs, async () =>
     /dport \{ 53, 55 /.test(await inCopy(`source-${subnet.id}`, 'nft', 'list ruleset')),
   );
   t.is(await question.say(''), 'b');
@@ -178,7 +182,7 @@ test('a hash or persistence keeps a client on one member', async (t) => {
   const dns = await udp(subnet, members, { pool: { lb_algorithm: 'SOURCE_IP' } });
   const distinct = async (client, count = 6) => [...new Set(await flows(client, dns, count, 1))].sort();
   const has = (client, count, flowCount?) =>
-    soon(`${count} members answer`, async () => {
+    until(`${count} members answer`, waitMs, async () => {
       const names = await distinct(client, flowCount);
       return names.length === count && !names.includes('-') && names;
     });
@@ -209,7 +213,7 @@ test('allowed_cidrs and the connection limit hold, and TCP shares the address', 
   const { id } = await lab.octavia('POST /pools', { pool: { listener_id: listener.id, ...pool } });
   await dns.edit(`POST /pools/${id}/members`, { member: b.member() });
   await gets(b, dns, ['a']);
-  await soon('TCP answers', async () => `${await namesAt(a, dns.at, 1, 1)}` === 'b');
+  await until('TCP answers', waitMs, async () => `${await namesAt(a, dns.at, 1, 1)}` === 'b');
   t.deepEqual(await flows(a, dns, 1, 1), ['-']);
   await dns.remove();
 

@@ -9,7 +9,8 @@ import { ports } from '../../agent/network/model/collections.ts';
 import { steadyClock } from '../fake/steady-time.ts';
 import { brokenInvariants } from '../network/invariants.ts';
 import { lacking, skipIf } from '../skip.ts';
-import { hold, namesAt, openBalancerLab, serve, soon, target } from './balancer-lab.ts';
+import { until } from '../until.ts';
+import { hold, namesAt, openBalancerLab, serve, target, waitMs } from './balancer-lab.ts';
 import { notIsolated } from './box.ts';
 
 const test = skipIf(ava.serial, notIsolated() || lacking('nftables', 'dnsmasq-base', 'socat', 'haproxy'));
@@ -20,8 +21,9 @@ ava.afterEach((t) => t.deepEqual(world.lab.problems(), []));
 const monitor = { type: 'TCP', delay: 1, timeout: 1, max_retries: 1, max_retries_down: 2 };
 /** Another host's copy may be a moment behind the answering host's. */
 const spreads = (box, at, names) =>
-  soon(
+  until(
     `${at} spreads over ${names}`,
+    waitMs,
     async () => `${(await namesAt(box, at, names.length, 2)).sort()}` === `${names}`,
   );
 const sourcePorts = async () =>
@@ -70,7 +72,7 @@ test("members are under their security groups, and see an address of their host'
   t.regex(await a.sh(`echo | socat -t20 - TCP:${one.at}`), new RegExp(`${hex.slice(0, 4)}:${hex.slice(4)}`));
   const { id, security_group_id, direction, remote_ip_prefix } = b.rules[0];
   await lab.api.call('DELETE', `/security-group-rules/${id}`);
-  await soon('the member is closed', async () => (await namesAt(a, one.at, 1, 1)).length === 0);
+  await until('the member is closed', waitMs, async () => (await namesAt(a, one.at, 1, 1)).length === 0);
   await lab.api.create('security_group_rule', { security_group_id, direction, remote_ip_prefix });
   await spreads(a, one.at, ['b']);
   await one.remove();
@@ -82,11 +84,11 @@ test("a dead member leaves every copy within its monitor's time, and returns", a
   const [a, b, c] = guests;
   const statuses = async () =>
     (await lab.octavia(`GET ${web.poolPath}/members`)).map((each) => each.operating_status).sort();
-  await soon('all are online', async () => `${await statuses()}` === 'ONLINE,ONLINE,ONLINE');
+  await until('all are online', waitMs, async () => `${await statuses()}` === 'ONLINE,ONLINE,ONLINE');
   // Silently, as with a crash.
   await c.sh("nft 'table inet dead { chain in { type filter hook input priority 0; tcp dport 80 drop; }; }'");
   const startMs = steadyClock.monotonicMs();
-  await soon('it has failed', async () => `${await statuses()}` === 'ERROR,ONLINE,ONLINE');
+  await until('it has failed', waitMs, async () => `${await statuses()}` === 'ERROR,ONLINE,ONLINE');
   // Two checks with their delays and timeouts take 4 s. The rest is for the report to reach the API.
   t.true(steadyClock.monotonicMs() - startMs < 8_000);
   for (const [client, at] of [
@@ -113,7 +115,11 @@ test('a change of members and a restart of every agent drop no connection', asyn
   for (const guest of guests) await spreads(guest, web.at, ['a', 'b', 'c', 'far']);
   await areOpen('added');
   await web.setMembers(members);
-  await soon('the ports in its subnet are given back', async () => (await sourcePorts()).length === 3);
+  await until(
+    'the ports in its subnet are given back',
+    waitMs,
+    async () => (await sourcePorts()).length === 3,
+  );
   await areOpen('removed');
 
   const [answering] = await web.placed();
@@ -186,12 +192,17 @@ test('a member may be on the internet, but never a host, the metadata service or
   const one = await lab.balancer(subnet, [{ address: '203.0.113.1', protocol_port: 80 }]);
   await spreads(a, one.at, ['internet']);
   const host = createServer((socket) => socket.end('host\n')).listen(80, '203.0.113.250');
-  await soon(
+  await until(
     'guests may reach this port of a host',
+    waitMs,
     async () => `${await namesAt(a, '203.0.113.250:80', 1, 1)}` === 'host',
   );
   await one.setMembers([{ address: '203.0.113.250', protocol_port: 80 }]);
-  await soon('the change is applied', async () => `${await namesAt(a, one.at, 1, 1)}` !== 'internet');
+  await until(
+    'the change is applied',
+    waitMs,
+    async () => `${await namesAt(a, one.at, 1, 1)}` !== 'internet',
+  );
   // The API refuses such members, so this asks from inside the copy's namespace.
   const { pid } = lab.namespaces(`balancer-${one.id}`).find((each) => each.host === a.host);
   const reaches = (address) =>
@@ -211,7 +222,7 @@ test('a client and a member that migrate are served on their new host', async (t
   const [a, b] = guests;
   const moving = await lab.guest('moving', lab.hosts[2], [subnet, subnet6]);
   const one = await lab.balancer(subnet, [moving.member()]);
-  await soon("the client's host runs its copy", () => a.host.fabric.balancerStatistics(one.id));
+  await until("the client's host runs its copy", waitMs, () => a.host.fabric.balancerStatistics(one.id));
   await spreads(a, one.at, ['moving']);
   const held = hold(a, `TCP:${one.at}`);
   await held.next();
@@ -234,7 +245,7 @@ test('a client and a member that migrate are served on their new host', async (t
   t.is(await held.say('switched'), 'switched');
   await spreads(moving, one.at, ['moving']);
   await lab.change(moving.port.id, { hostId: b.host.id, targetHostId: null });
-  await soon('the old host has let go', async () => !(await moving.can('ip link show eth0')));
+  await until('the old host has let go', waitMs, async () => !(await moving.can('ip link show eth0')));
   t.is(await held.say('moved'), 'moved');
   await spreads(moving, one.at, ['moving']);
   held.close();
@@ -252,12 +263,12 @@ test("a new VIP and new source ports replace what guests know of their addresses
   );
   // The guest sends nothing, so it does not find out by itself.
   const one = await lab.balancer(subnet, [guest.member()]);
-  const own = await soon('both hosts have an address', async () => {
+  const own = await until('both hosts have an address', waitMs, async () => {
     const found = (await sourcePorts()).filter(({ deviceId }) => deviceId === subnet.id);
     return found.length === 2 && found;
   });
   for (const { fixedIps, macAddress } of [await ports.require(lab.store.reader(), one.vip_port_id), ...own])
-    await soon(`the guest knows ${fixedIps[0].address}`, async () =>
+    await until(`the guest knows ${fixedIps[0].address}`, waitMs, async () =>
       (await guest.sh(`ip neighbor show ${fixedIps[0].address}`)).includes(macAddress),
     );
   t.deepEqual(await namesAt(guest, one.at), ['guest']);
@@ -274,16 +285,17 @@ test('what a copy has counted stays when its host loses its last client', async 
   const client = await lab.guest('client', host, [subnet]);
   const hasCopy = () => lab.namespaces(`balancer-${one.id}`).some((each) => each.host === host);
   const counted = async () => (await host.fabric.balancerStatistics(one.id))?.listeners[one.listeners[0].id];
-  await soon(
+  await until(
     'its copy serves',
+    waitMs,
     async () => (await counted()) && (await namesAt(client, one.at, 3)).length === 3,
   );
   const { totalConnections } = await counted();
   t.true(totalConnections >= 3);
   await host.fabric.unplug(client.port.id);
-  await soon('the copy is gone', () => !hasCopy());
+  await until('the copy is gone', waitMs, () => !hasCopy());
   const shown = async () => (await lab.octavia(`GET /loadbalancers/${one.id}/stats`)).total_connections;
-  t.is(await soon('its counts are stored', shown), totalConnections);
+  t.is(await until('its counts are stored', waitMs, shown), totalConnections);
   await one.remove();
 });
 
@@ -295,7 +307,7 @@ test('the audit repairs a copy', async (t) => {
     for (let round = 0; round < 2; round++) found.push(...(await a.host.fabric.audit()));
     return found;
   };
-  await soon('nothing has drifted', async () => (await audit()).length === 0);
+  await until('nothing has drifted', waitMs, async () => (await audit()).length === 0);
   const names = [`balancer-${web.id}`, `source-${subnet.id}`];
   const [copy, source] = names.map((name) => lab.namespaces(name).find(({ host }) => host === a.host));
   const foundAfterDamage = async () => {
@@ -315,7 +327,7 @@ test('a host without a free address or without haproxy sends its guests to the a
   const subnet = await lab.subnet('10.0.2.0/24', { allocation_pools: pools });
   const member = await lab.guest('member', lab.hosts[0], [subnet]);
   const one = await lab.balancer(subnet, [member.member()]);
-  const placed = await soon('it has a standby with a port', async () => {
+  const placed = await until('it has a standby with a port', waitMs, async () => {
     const count = (await sourcePorts()).filter(({ deviceId }) => deviceId === subnet.id).length;
     return count === 2 && one.placed();
   });
@@ -345,8 +357,9 @@ test('the last address of a subnet goes to the answering host, and the others us
   for (const host of lab.hosts) guests.push(await lab.guest('near', host, [near]));
   const member = await lab.guest('far', lab.hosts[0], [far]);
   const one = await lab.balancer(near, [guests[0].member()]);
-  const placed = await soon(
+  const placed = await until(
     'it has a standby',
+    waitMs,
     async () => (await one.placed()).every(Boolean) && one.placed(),
   );
   const third = lab.hosts.findIndex((host) => !placed.includes(host));
@@ -355,11 +368,19 @@ test('the last address of a subnet goes to the answering host, and the others us
   for (const host of placed) host.isCutOff = true;
   const members = [guests[0].member(), member.member(80, { subnet_id: far.id })];
   await lab.octavia(`PUT ${one.poolPath}/members`, { members });
-  await soon('the third host has the address', async () => `${await holders()}` === lab.hosts[third].id);
+  await until(
+    'the third host has the address',
+    waitMs,
+    async () => `${await holders()}` === lab.hosts[third].id,
+  );
   for (const host of placed) host.isCutOff = false;
-  await soon('the answering host has it', async () => `${await holders()}` === placed[0].id);
-  await soon('it is ACTIVE', async () => (await lab.settled(one.id)).provisioning_status === 'ACTIVE');
-  await soon('only one copy serves', () => lab.namespaces(`balancer-${one.id}`).length === 1);
+  await until('the answering host has it', waitMs, async () => `${await holders()}` === placed[0].id);
+  await until(
+    'it is ACTIVE',
+    waitMs,
+    async () => (await lab.settled(one.id)).provisioning_status === 'ACTIVE',
+  );
+  await until('only one copy serves', waitMs, () => lab.namespaces(`balancer-${one.id}`).length === 1);
   for (const guest of guests) await spreads(guest, one.at, ['far', 'near']);
   t.deepEqual(lab.problems(), []);
   await one.remove();
@@ -376,13 +397,14 @@ test('deleting leaves no process, link, rule, file or port behind', async (t) =>
   await web.remove();
   t.deepEqual(await sourcePorts(), []);
   await lab.hosts[2].start();
-  await soon(
+  await until(
     'the namespaces are gone',
+    waitMs,
     () => [...lab.namespaces('balancer-'), ...lab.namespaces('source-')].length === 0,
   );
   t.deepEqual(processes(), []);
   t.false(copies.some(({ host, name }) => existsSync(`${host.runFolder}/${name}`)));
-  await soon('the switches are clean', async () => {
+  await until('the switches are clean', waitMs, async () => {
     const listings = lab
       .namespaces('switch')
       .map((each) => run(inside(each, ['sh', '-c', 'ip link; nft list ruleset'])));

@@ -2,7 +2,8 @@
 import ava from 'ava';
 import { ports } from '../../agent/network/model/collections.ts';
 import { lacking, skipIf } from '../skip.ts';
-import { hold, namesAt, openBalancerLab, soon } from './balancer-lab.ts';
+import { until } from '../until.ts';
+import { hold, namesAt, openBalancerLab, waitMs } from './balancer-lab.ts';
 import { notIsolated } from './box.ts';
 
 const test = skipIf(ava, notIsolated() || lacking('nftables', 'dnsmasq-base', 'socat', 'haproxy'));
@@ -24,5 +25,5 @@ test('a member reaches itself through its VIP, and deleting the load balancer fr
     (await ports.all(lab.store.reader())).map(({ id }) => id),
     [guest.port.id],
   );
-  await soon('its namespaces are gone', () => lab.namespaces().length === 2);
+  await until('its namespaces are gone', waitMs, () => lab.namespaces().length === 2);
 });

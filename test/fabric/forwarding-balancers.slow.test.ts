@@ -1,7 +1,8 @@
 /** Port forwarding to a load balancer's VIP, from the API to the packets. */
 import ava from 'ava';
 import { lacking, skipIf } from '../skip.ts';
-import { namesAt, openBalancerLab, soon } from './balancer-lab.ts';
+import { until } from '../until.ts';
+import { namesAt, openBalancerLab, waitMs } from './balancer-lab.ts';
 import { notIsolated } from './box.ts';
 
 const test = skipIf(ava.serial, notIsolated() || lacking('nftables', 'dnsmasq-base', 'socat', 'haproxy'));
@@ -24,11 +25,15 @@ test('one floating IP leads to two load balancers and a server, and outlives a h
   };
   const at = (port) => `${ip.floating_ip_address}:${port}`;
   const answers = (box, port, name) =>
-    soon(`${name} answers on port ${port}`, async () => `${await namesAt(box, at(port), 1, 1)}` === name);
+    until(
+      `${name} answers on port ${port}`,
+      waitMs,
+      async () => `${await namesAt(box, at(port), 1, 1)}` === name,
+    );
   const balances = async (box) => {
     await answers(box, 8080, 'member');
     const ask = () => box.sh(`echo | socat -t1 - UDP:${at(5353)}`).catch(() => '');
-    await soon('the member answers a datagram', async () => (await ask()) === 'member');
+    await until('the member answers a datagram', waitMs, async () => (await ask()) === 'member');
   };
   await forward('tcp', 8080, web.vip_port_id, 80);
   await forward('udp', 5353, dns.vip_port_id, 53);
@@ -55,7 +60,11 @@ test('one floating IP leads to two load balancers and a server, and outlives a h
   );
   const statuses = async () =>
     (await lab.octavia(`GET ${web.poolPath}/members`)).map((each) => each.operating_status);
-  await soon('the member is left out', async () => `${(await statuses()).sort()}` === 'ERROR,NO_MONITOR');
+  await until(
+    'the member is left out',
+    waitMs,
+    async () => `${(await statuses()).sort()}` === 'ERROR,NO_MONITOR',
+  );
   t.deepEqual(await namesAt(internet, at(8080), 4), Array(4).fill('member'));
 
   await lab.hosts[0].powerOff();

@@ -1,7 +1,8 @@
 /** External networks that members make through RBAC policies, from the API to the packets. */
 import ava from 'ava';
 import { lacking, skipIf } from '../skip.ts';
-import { namesAt, openBalancerLab, soon } from './balancer-lab.ts';
+import { until } from '../until.ts';
+import { namesAt, openBalancerLab, waitMs } from './balancer-lab.ts';
 import { notIsolated, sh } from './box.ts';
 
 const test = skipIf(ava.serial, notIsolated() || lacking('nftables', 'dnsmasq-base', 'socat'));
@@ -35,7 +36,11 @@ const forward = ({ id }, { port }, token) => {
   return world.lab.api.call('POST', `/floatingips/${id}/port_forwardings`, { port_forwarding }, token);
 };
 const reaches = (box, address, name) =>
-  soon(`${name} answers at ${address}`, async () => `${await namesAt(box, `${address}:80`, 1, 1)}` === name);
+  until(
+    `${name} answers at ${address}`,
+    waitMs,
+    async () => `${await namesAt(box, `${address}:80`, 1, 1)}` === name,
+  );
 
 test("a router behind another project's network reaches the outside, and its floating IPs are reached", async (t) => {
   const lab = await openBalancerLab(2, { providers: { public: 'outside' } });

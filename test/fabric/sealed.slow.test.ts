@@ -4,7 +4,8 @@ import { createServer } from 'node:net';
 import ava from 'ava';
 import { setSeal } from '../../agent/network/model/seals.ts';
 import { lacking, skipIf } from '../skip.ts';
-import { namesAt, openBalancerLab, serve, soon } from './balancer-lab.ts';
+import { until } from '../until.ts';
+import { namesAt, openBalancerLab, serve, waitMs } from './balancer-lab.ts';
 import { notIsolated, sh } from './box.ts';
 
 const test = skipIf(
@@ -49,7 +50,8 @@ const openProject = async (name, prefix6) => {
 };
 
 const answers = async (box, target, name) => (await namesAt(box, target, 1, 1))[0] === name;
-const awaitAnswer = (box, target, name) => soon(`${name} at ${target}`, () => answers(box, target, name));
+const awaitAnswer = (box, target, name) =>
+  until(`${name} at ${target}`, waitMs, () => answers(box, target, name));
 
 test('a floating IP answers, and the inside works, as in an open project', async (t) => {
   const lab = await openBalancerLab(2, {
@@ -111,7 +113,7 @@ test('every way out that an open project has is closed, without port security', 
   t.deepEqual([found.flat(), queryCount], [[], 0]);
   // Answers to the earlier test's connections have all ended.
   t.is(await arrived(), 0);
-  for (const [name, attempt] of Object.entries(waysOut(open, sealed))) await soon(name, attempt);
+  for (const [name, attempt] of Object.entries(waysOut(open, sealed))) await until(name, waitMs, attempt);
 });
 
 test('a guest that forges an outside address gets no packet out', async (t) => {
@@ -171,7 +173,7 @@ test('port forwardings and virtual IPs answer from any host, and open nothing', 
   const arrived = await internet.counter('ip daddr 198.51.100.1');
   for (const attempt of attempts(sealed)) t.false(await attempt());
   t.is(await arrived(), 0);
-  for (const attempt of attempts(open)) await soon('the way out', attempt);
+  for (const attempt of attempts(open)) await until('the way out', waitMs, attempt);
 });
 
 test('a load balancer answers, but reaches and checks no member outside', async (t) => {
@@ -186,7 +188,7 @@ test('a load balancer answers, but reaches and checks no member outside', async 
     return { ...balancer, outer: `${floating_ip_address}:80` };
   };
   const { outer, poolPath } = await balance(sealed);
-  await soon('the monitor gives the outside member up', async () =>
+  await until('the monitor gives the outside member up', waitMs, async () =>
     (await lab.octavia(`GET ${poolPath}/members`, undefined, sealed.token)).some(
       ({ address, operating_status }) => address === '198.51.100.1' && operating_status === 'ERROR',
     ),

@@ -20,8 +20,7 @@ export const idle = (): Promise<void> => {
 };
 
 /** `until` for a poll that is expensive or that moves a clock. A slow machine then needs no more polls than a fast one. */
-export const untilSettled: typeof until = (what, look, withinMs) =>
-  until(what, () => idle().then(look), withinMs);
+export const untilSettled = (what, look, withinMs?) => until(what, () => idle().then(look), withinMs);
 
 /** Its time passes up to `speed` times faster, but only while the process is idle. Its wall clock is ahead by `aheadMs`. */
 export const hurriedRuntime = (speed: number, aheadMs = 0) => {

@@ -12,7 +12,6 @@ import { until } from '../until.ts';
 import { machinesDirectory, openDriver, runInGuest, withQemu } from './real-qemu.ts';
 
 const signal = new AbortController().signal;
-const patiently = (what, look) => until(what, look, 120_000);
 
 const boot = async (t, changes = {}) => {
   t.timeout(230_000);
@@ -31,7 +30,7 @@ const boot = async (t, changes = {}) => {
     // The guest agent keeps this file while the file systems are frozen.
     isFrozen: async () => (await machine.run('ls /run')).includes('isfrozen'),
     untilAgent: () =>
-      patiently('the guest agent', async () =>
+      until('the guest agent', 120_000, async () =>
         (await machine.run('ls -l /proc/$(pidof qemu-ga)/fd')).includes('vport'),
       ),
     /** Runs code with `driver` and `id` in a process of its own, until it prints. */
@@ -53,7 +52,7 @@ const boot = async (t, changes = {}) => {
   };
   await machine.driver.define(spec, signal);
   await machine.driver.setPower(id, 'running');
-  await patiently('the prompt', async () =>
+  await until('the prompt', 120_000, async () =>
     Buffer.from(await machine.driver.readConsole(id, 1000)).includes(' # '),
   );
   return machine;
@@ -151,7 +150,7 @@ withQemu(
     await driver.setPower(id, 'stopped');
     await driver.define(upgraded, signal);
     await driver.setPower(id, 'running');
-    await patiently('the guest agent', () =>
+    await until('the guest agent', 120_000, () =>
       driver.freezeGuest(id, 'a').then(
         () => true,
         () => false,

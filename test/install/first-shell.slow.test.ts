@@ -2,9 +2,10 @@
 import { readFileSync } from 'node:fs';
 import test from 'ava';
 import { wasMachineBusy } from '../chaos/machine-load.ts';
-import { eventually, patienceMs, qemuMissing } from '../e2e/cloud.ts';
+import { qemuMissing } from '../e2e/cloud.ts';
 import { guestImage } from '../guest/guest.ts';
 import { skipIf } from '../skip.ts';
+import { until } from '../until.ts';
 import { openManual } from './manual.ts';
 
 const commands = /^\.\/install\.sh --init.*?(?=\n```)/ms
@@ -45,7 +46,7 @@ skipIf(test, qemuMissing() || (process.getuid() !== 0 && 'it needs root'))(
     const server = JSON.parse(await on('node1', 'shoal server show dory --output json'));
     const address = server.metadata['shoal:floating-ip'];
     t.regex(address, /^192\.0\.2\.10[1-5]$/);
-    await eventually('health has no fault of the cluster', patienceMs, async () => {
+    await until('health has no fault of the cluster', { catches: true }, async () => {
       const { details } = JSON.parse(await on('node1', 'shoal health --output json'));
       const fault = details.find(({ code }) => code !== 'GUESTS_WAIT_FOR_CPU' || !wasMachineBusy());
       if (fault) throw new Error(fault.text);

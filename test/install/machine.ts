@@ -2,7 +2,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { run } from '../e2e/cloud.ts';
 import { until } from '../until.ts';
 
@@ -17,7 +16,7 @@ export const shellWith = (...prefix) => {
     },
     /** Repeats the command until it succeeds. */
     waitFor: (command) =>
-      until(command, async () => (await attempt(command)).status === 0 || sleep(2_000, false)),
+      until(command, { everyMs: 2_000 }, async () => (await attempt(command)).status === 0),
   };
 };
 

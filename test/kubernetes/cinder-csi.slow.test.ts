@@ -1,5 +1,6 @@
 /** The calls of the Cinder CSI driver, in the order of a claim's life, with the classes of the guide. */
-import { orMissing, poll } from './client.ts';
+import { until } from '../until.ts';
+import { orMissing } from './client.ts';
 import { kubernetesSuite, manifests } from './project.ts';
 
 const { world, test } = kubernetesSuite(1);
@@ -9,7 +10,7 @@ const metadata = { 'cinder.csi.openstack.org/cluster': 'kubernetes', 'csi.storag
 
 const volumeOf = async (id) => (await world.cinder.get(`volumes/${id}`)).volume;
 const settled = (id) =>
-  poll(`volume ${id} has settled`, async () => {
+  until(`volume ${id} has settled`, { everyMs: 300 }, async () => {
     const volume = await volumeOf(id);
     if (volume.status.startsWith('error')) throw new Error(`volume ${id} is ${volume.status}`);
     return ['available', 'in-use'].includes(volume.status) && volume;
@@ -34,7 +35,9 @@ const publish = async (t, volumeId, serverId) => {
     { volumeAttachment: { volumeId } },
     [200],
   );
-  await poll('it is attached', async () => attachmentTo(await volumeOf(volumeId), serverId));
+  await until('it is attached', { everyMs: 300 }, async () =>
+    attachmentTo(await volumeOf(volumeId), serverId),
+  );
   const volume = await volumeOf(volumeId);
   t.is(volume.status, 'in-use');
   t.regex(attachmentTo(volume, serverId).device, /^\/dev\/vd/);
@@ -43,7 +46,11 @@ const publish = async (t, volumeId, serverId) => {
 /** The next node's attach follows at once. */
 const unpublish = async (t, volumeId, serverId) => {
   await world.nova.delete(`servers/${serverId}/os-volume_attachments/${volumeId}`);
-  await poll('it is detached', async () => !attachmentTo(await volumeOf(volumeId), serverId));
+  await until(
+    'it is detached',
+    { everyMs: 300 },
+    async () => !attachmentTo(await volumeOf(volumeId), serverId),
+  );
   t.is((await volumeOf(volumeId)).status, 'available');
 };
 
@@ -84,7 +91,7 @@ test('a snapshot and a clone of an attached volume hold its data, and attach at 
   t.deepEqual(await cinder.list('snapshots', { name }), []);
   const force = snapshotClass.parameters['force-create'] === 'true';
   await cinder.post('snapshots', { snapshot: { name, volume_id: id, description, force, metadata } }, [202]);
-  const [snapshot] = await poll('the snapshot is ready', async () => {
+  const [snapshot] = await until('the snapshot is ready', { everyMs: 300 }, async () => {
     const found = await cinder.list('snapshots', { status: 'available', volume_id: id });
     return found.length > 0 && found;
   });
@@ -130,7 +137,11 @@ test('the volumes of deleted nodes are free at once, and deleting the claims lea
   const { nova, cinder, nodes } = world;
   for (const id of nodes) {
     await nova.delete(`servers/${id}`);
-    await poll('the node is gone', async () => !(await nova.get(`servers/${id}`).catch(orMissing)));
+    await until(
+      'the node is gone',
+      { everyMs: 300 },
+      async () => !(await nova.get(`servers/${id}`).catch(orMissing)),
+    );
     t.false((await cinder.list('volumes/detail')).some((volume) => attachmentTo(volume, id)));
   }
   for (const { id } of await cinder.list('volumes/detail')) await cinder.delete(`volumes/${id}`);

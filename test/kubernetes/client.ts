@@ -1,10 +1,8 @@
 /** Makes requests as gophercloud v2 does: its login, its version discovery, its paging and the statuses that it accepts. */
-import { setTimeout as sleep } from 'node:timers/promises';
 import { Agent, fetch } from 'undici';
 import { checkGoTypes } from './go-types.ts';
 
 const usualStatuses = { GET: [200], POST: [201, 202], PUT: [200], DELETE: [202, 204] };
-const waitMsMax = 300_000;
 
 /** The major version that is looked for, and what is added to the catalog's URL. */
 const services = {
@@ -13,15 +11,6 @@ const services = {
   image: [2, 'v2/'],
   network: [2, 'v2.0/'],
   'load-balancer': [2, 'v2.0/lbaas/'],
-};
-
-/** Resolves with the first truthy result. Unlike `eventually`, it ends at the first error, as the controllers do. */
-export const poll = async (what, look) => {
-  for (const endMs = performance.now() + waitMsMax; performance.now() < endMs; await sleep(300)) {
-    const found = await look();
-    if (found) return found;
-  }
-  throw new Error(`Gave up waiting until ${what}`);
 };
 
 export const orMissing = (error) => {

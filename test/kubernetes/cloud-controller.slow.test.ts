@@ -1,7 +1,8 @@
 /** The calls of openstack-cloud-controller-manager for nodes, routes and Services, with the cloud.conf of the guide. */
-import { eventually, patienceMs } from '../e2e/cloud.ts';
+
 import { spreadsOver, visit, webServer } from '../e2e/web.ts';
-import { orMissing, poll } from './client.ts';
+import { until } from '../until.ts';
+import { orMissing } from './client.ts';
 import { guide, kubernetesSuite } from './project.ts';
 import { openServices } from './services.ts';
 
@@ -129,7 +130,7 @@ test('services: source ranges shut others out, and the PROXY annotation replaces
   t.like(await world.octavia.list('pools'), [{ protocol: 'PROXYV2' }]);
   await ensure(t, { ...web, ports, isSticky: true });
   const { address } = world.balancer;
-  await eventually('the new pool answers', patienceMs, async () =>
+  await until('the new pool answers', { catches: true }, async () =>
     (await visit(address, 80)).startsWith('node'),
   );
   await spreadsOver(address, 80, [await visit(address, 80)]);
@@ -164,9 +165,13 @@ test('nodes: a stopped node is SHUTOFF, and the route of a deleted one can be re
   await route('remove', nodes[0], '10.244.0.0/24');
   const path = `servers/${nodes[1].id}`;
   await nova.post(`${path}/action`, { 'os-stop': null });
-  await poll('it is SHUTOFF', async () => (await nova.get(path)).server.status === 'SHUTOFF');
+  await until(
+    'it is SHUTOFF',
+    { everyMs: 300 },
+    async () => (await nova.get(path)).server.status === 'SHUTOFF',
+  );
   await nova.delete(path);
-  await poll('it is gone', async () => !(await nova.get(path).catch(orMissing)));
+  await until('it is gone', { everyMs: 300 }, async () => !(await nova.get(path).catch(orMissing)));
   await neutron.put(`routers/${config.Route['router-id']}/remove_extraroutes`, {
     router: { routes: await routes() },
   });

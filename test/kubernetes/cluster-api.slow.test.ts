@@ -3,7 +3,8 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { bootSector } from '../compute/samples.ts';
 import { spreadsOver, webServer } from '../e2e/web.ts';
-import { orMissing, poll } from './client.ts';
+import { until } from '../until.ts';
+import { orMissing } from './client.ts';
 import { guide, kubernetesSuite } from './project.ts';
 
 const { world, test } = kubernetesSuite(1);
@@ -28,7 +29,7 @@ const ensureTagged = async (kind, lookUp, fields) => {
 };
 
 const reaches = (service, path, kind, field, value) =>
-  poll(`${path} is ${value}`, async () => {
+  until(`${path} is ${value}`, { everyMs: 300 }, async () => {
     const resource = (await service.get(path))[kind];
     if (/error/i.test(resource[field])) throw new Error(JSON.stringify(resource));
     return resource[field] === value && resource;
@@ -178,7 +179,11 @@ const removeMachine = async (machine) => {
     await active();
   }
   await world.nova.delete(`servers/${machine.id}`);
-  await poll('it is gone', async () => !(await world.nova.get(`servers/${machine.id}`).catch(orMissing)));
+  await until(
+    'it is gone',
+    { everyMs: 300 },
+    async () => !(await world.nova.get(`servers/${machine.id}`).catch(orMissing)),
+  );
   await world.neutron.delete(`ports/${machine.portId}`);
 };
 
@@ -254,5 +259,9 @@ test('deleting the cluster leaves nothing, and no step has to be repeated', asyn
   for (const group of Object.values(world.groups)) await neutron.delete(`security-groups/${group.id}`);
   for (const kind of ['networks', 'subnets', 'routers', 'ports', 'security-groups', 'floatingips'])
     t.deepEqual(await neutron.list(kind, { tags }), []);
-  await poll('the root volume is gone', async () => (await world.cinder.list('volumes/detail')).length === 0);
+  await until(
+    'the root volume is gone',
+    { everyMs: 300 },
+    async () => (await world.cinder.list('volumes/detail')).length === 0,
+  );
 });

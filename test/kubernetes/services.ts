@@ -3,7 +3,8 @@
  * the answers with the Service and changes what differs, so a field that does not come back as it was sent shows as a change.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { orMissing, poll } from './client.ts';
+import { until } from '../until.ts';
+import { orMissing } from './client.ts';
 
 const timeouts = {
   timeout_client_data: 50_000,
@@ -20,7 +21,7 @@ const differs = (shown, wanted) =>
 /** A Service has `name`, `ports`, and perhaps `sourceRanges`, `healthPort`, `isSticky`, `poolProtocol` and `sharesId`. */
 export const openServices = ({ neutron, octavia }, settings) => {
   const active = (id) =>
-    poll('the load balancer is ACTIVE', async () => {
+    until('the load balancer is ACTIVE', { everyMs: 300 }, async () => {
       const { loadbalancer } = await octavia.get(`loadbalancers/${id}`);
       if (loadbalancer.provisioning_status === 'ERROR') throw new Error('The load balancer is in ERROR');
       return loadbalancer.provisioning_status === 'ACTIVE' && loadbalancer;
@@ -219,8 +220,9 @@ export const openServices = ({ neutron, octavia }, settings) => {
       } else {
         await neutron.delete(`floatingips/${(await floatingIpOf(balancer)).id}`);
         await octavia.delete(`loadbalancers/${balancer.id}?cascade=true`);
-        await poll(
+        await until(
           'it is gone',
+          { everyMs: 300 },
           async () => !(await octavia.get(`loadbalancers/${balancer.id}`).catch(orMissing)),
         );
       }

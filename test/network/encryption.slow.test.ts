@@ -4,7 +4,6 @@
  */
 import { readFileSync } from 'node:fs';
 import { basename } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import ava from 'ava';
 import { openKernel } from '../../agent/fabric/kernel.ts';
 import { allPids, argumentsOf } from '../../agent/fabric/system/processes.ts';
@@ -19,7 +18,6 @@ const test = skipIf(
   notIsolated() || lacking('wireguard-tools', 'wireguard-go', 'tcpdump', 'haproxy', 'socat'),
 );
 
-const poll = (what, look) => until(what, async () => (await look()) || sleep(2_000, false));
 const switchOf = ({ dataDir }) => {
   const title = `${basename(openKernel(dataDir).folderOf(''))}/switch`;
   return allPids().find((pid) => argumentsOf(pid)[0] === title);
@@ -30,7 +28,7 @@ test('a closed port blocks the setting, and is named once it is on. A connection
   await using cluster = await startLanCluster(2);
   const { hosts, first, user } = cluster;
   const call = (method, path, body) =>
-    poll(`an answer to ${path}`, async () => {
+    until(`an answer to ${path}`, { everyMs: 2_000 }, async () => {
       const answer = await user.call(first, method, path, {
         headers: { 'content-type': 'application/json' },
         body: JSON.stringify(body),
@@ -44,7 +42,11 @@ test('a closed port blocks the setting, and is named once it is on. A connection
   };
   const set = (value) => call('PUT', '/cluster/v1/settings/encryptOverlay', { value });
   const healthSays = (text, isSaid = true) =>
-    poll(text, async () => (await call('GET', '/cluster/v1/health')).includes(text) === isSaid);
+    until(
+      text,
+      { everyMs: 2_000 },
+      async () => (await call('GET', '/cluster/v1/health')).includes(text) === isSaid,
+    );
   const firewall = (rule) =>
     sh(`nsenter -n -t ${hosts[1].pid} nft 'table ip fault; delete table ip fault
       table ip fault { chain in { type filter hook input priority 10; ${rule}; }; }'`);
@@ -67,7 +69,7 @@ test('a closed port blocks the setting, and is named once it is on. A connection
   });
   const [near, far] = await Promise.all(
     hosts.map(async (host) => {
-      const [, index] = await poll('the tunnel', () => /vx(\d+)/.exec(linksOf(host)));
+      const [, index] = await until('the tunnel', { everyMs: 2_000 }, () => /vx(\d+)/.exec(linksOf(host)));
       const box = await openBox();
       t.teardown(box.close);
       await sh(
@@ -82,7 +84,9 @@ test('a closed port blocks the setting, and is named once it is on. A connection
   const send = (text) => sh(`echo ${text} | socat -u - UDP-SENDTO:${new URL(first.apiUrl).hostname}:9`);
   const isPlain = async () => {
     await capture.sawMarker(send);
-    await poll('a full-size ping', () => near.ping(`-M do -s 1422 ${marked} 10.0.0.202`));
+    await until('a full-size ping', { everyMs: 2_000 }, () =>
+      near.ping(`-M do -s 1422 ${marked} 10.0.0.202`),
+    );
     return capture.sawMarker(send);
   };
   t.true(await isPlain());
@@ -100,7 +104,7 @@ test('a closed port blocks the setting, and is named once it is on. A connection
   t.regex(await set(true), /Host host-2: packets from host-1 do not reach .*ip route get/);
   await firewall('udp dport 9702 accept');
   t.regex(await set(true), /"value":true/);
-  await poll('the change', () => hosts.every((host) => !/vx\d/.test(linksOf(host))));
+  await until('the change', { everyMs: 2_000 }, () => hosts.every((host) => !/vx\d/.test(linksOf(host))));
   t.false(await isPlain());
   t.true(await stillEchoes());
   await healthSays('An MTU of 1580 between the hosts');
@@ -113,7 +117,9 @@ test('a closed port blocks the setting, and is named once it is on. A connection
   await healthSays('WireGuard', false);
 
   await set(false);
-  await poll('the change back', () => hosts.every((host) => !linksOf(host).includes('vxe')));
+  await until('the change back', { everyMs: 2_000 }, () =>
+    hosts.every((host) => !linksOf(host).includes('vxe')),
+  );
   t.true(await isPlain());
   t.true(await stillEchoes());
 });

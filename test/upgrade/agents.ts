@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parse } from 'yaml';
 import { current, openHosts } from '../agents/host.ts';
-import { eventually } from '../e2e/cloud.ts';
+import { until } from '../until.ts';
 import { call, login } from './api.ts';
 
 export { current };
@@ -38,7 +38,7 @@ export const copyCurrent = (t) => {
   return tree;
 };
 
-export const waitFor = (what, holds) => eventually(what, 120_000, holds);
+export const retrying = { withinMs: 120_000, catches: true };
 
 /** Resolves when all hosts are in a settled layout. `spare` is a host that has not joined. */
 export const startAgents = async (t, tree, count) => {
@@ -62,7 +62,7 @@ export const startAgents = async (t, tree, count) => {
     await host.enter(tree, 'join', invites.shift());
     await host.start(tree);
   }
-  await waitFor('the layout has settled', async () => {
+  await until('the layout has settled', retrying, async () => {
     const { layout } = await call(first, token, 'GET', '/cluster/v1/layout');
     return layout.settled && layout.members.length === count;
   });

@@ -1,7 +1,8 @@
 /** A client that writes through one host and reads through the next, and remembers what was acknowledged. */
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { waitFor } from './agents.ts';
+import { until } from '../until.ts';
+import { retrying } from './agents.ts';
 import { call } from './api.ts';
 
 const pauseMs = 400;
@@ -45,7 +46,7 @@ export const startLoad = (t, hosts, admin, tenant, resources) => {
   t.teardown(stop);
   const moreRounds = (count) => {
     const end = rounds + count;
-    return waitFor('the load goes on', async () => rounds >= end);
+    return until('the load goes on', retrying, async () => rounds >= end);
   };
 
   return {

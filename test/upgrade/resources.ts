@@ -1,5 +1,6 @@
 /** Networks, ports, volumes and key pairs of a tenant, which the upgrade to format 6 moves to wide tables. */
-import { waitFor } from './agents.ts';
+import { until } from '../until.ts';
+import { retrying } from './agents.ts';
 import { call } from './api.ts';
 
 const paths = {
@@ -51,7 +52,7 @@ export const addResources = async (host, admin, tenant) => {
       const ports = (await list(through, 'port')).filter((port) => port.network_id === network_id);
       const addresses = ports.flatMap((port) => port.fixed_ips.map((ip) => ip.ip_address));
       t.is(new Set(addresses).size, addresses.length);
-      await waitFor('all volumes are available', async () => {
+      await until('all volumes are available', retrying, async () => {
         const { volumes } = await call(through, token, 'GET', `${paths.volume}/detail`);
         return volumes.every(({ status }) => status === 'available');
       });

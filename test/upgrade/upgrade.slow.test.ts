@@ -7,7 +7,8 @@ import { newestFormat } from '../../proto/format.ts';
 import { guestImage } from '../guest/guest.ts';
 import { recordWriter } from '../guest/record-writer.ts';
 import { lacking, skipIf } from '../skip.ts';
-import { checkOutOldRelease, copyCurrent, current, lacksHistory, startAgents, waitFor } from './agents.ts';
+import { until } from '../until.ts';
+import { checkOutOldRelease, copyCurrent, current, lacksHistory, retrying, startAgents } from './agents.ts';
 import { addTenant, call, checkAccess, checkRevoked, revoke } from './api.ts';
 import { startLoad } from './load.ts';
 import { addResources } from './resources.ts';
@@ -87,7 +88,7 @@ const createServer = async (host, token, fields) => {
     delete: () => compute('DELETE', `/${id}`),
     pid: () => spawnSync('pgrep', ['-f', `qemu-system.*${id}`], { encoding: 'utf8' }).stdout.trim(),
     reaches: (status) =>
-      waitFor(`${fields.name} is ${status}`, async () => {
+      until(`${fields.name} is ${status}`, retrying, async () => {
         const shown = await server.show();
         if (shown.fault) throw new Error(shown.fault.message);
         return shown.status === status;
@@ -98,7 +99,7 @@ const createServer = async (host, token, fields) => {
 };
 
 const booted = (server) =>
-  waitFor('the guest has booted', async () => /shoal-guest: ready/.test(await server.console()));
+  until('the guest has booted', retrying, async () => /shoal-guest: ready/.test(await server.console()));
 
 const upgrade = async (t, { format, commit, refusal }) => {
   const old = checkOutOldRelease(t, commit);
@@ -122,9 +123,9 @@ const upgrade = async (t, { format, commit, refusal }) => {
   const writes = async () => {
     if (!isWriting) return;
     const synced = async () => Number(/.*synced (\d+)\./s.exec(await server.console())?.[1] ?? 0);
-    await waitFor('the console shows a record', async () => (await synced()) > 0);
+    await until('the console shows a record', retrying, async () => (await synced()) > 0);
     const before = await synced();
-    await waitFor('the guest syncs more records', async () => (await synced()) > before + 2);
+    await until('the guest syncs more records', retrying, async () => (await synced()) > before + 2);
   };
   await writes();
   const pid = server.pid();
@@ -145,7 +146,7 @@ const upgrade = async (t, { format, commit, refusal }) => {
       })
       .then(writes);
   const healthSays = (pattern) =>
-    waitFor(`health says ${pattern}`, async () => {
+    until(`health says ${pattern}`, retrying, async () => {
       const { health } = await call(first, admin, 'GET', '/cluster/v1/health');
       const text = `${health.status}: ${health.findings.join('; ')}`;
       if (!pattern.test(text)) throw new Error(text);
@@ -182,7 +183,7 @@ const upgrade = async (t, { format, commit, refusal }) => {
   );
   await load.finish();
   if (format < 6)
-    await waitFor('the rows have moved', async () =>
+    await until('the rows have moved', retrying, async () =>
       hosts.some((host) => /wide tables are in place.*format\W+6/.test(host.log())),
     );
   const resources = oldResources ?? (await addResources(second, admin, tenant));
@@ -198,7 +199,7 @@ const upgrade = async (t, { format, commit, refusal }) => {
     await host.stop();
     t.true(before.length > 0 && before.every(activityOf));
     await host.start(copyCurrent(t));
-    await waitFor('they are replaced', async () => !before.some(activityOf));
+    await until('they are replaced', retrying, async () => !before.some(activityOf));
     await writes();
   }
 
@@ -209,7 +210,7 @@ const upgrade = async (t, { format, commit, refusal }) => {
   await server.act({ reboot: { type: 'HARD' } });
   await server.reaches('ACTIVE');
   await server.delete();
-  await waitFor('its process has ended', async () => server.pid() === '');
+  await until('its process has ended', retrying, async () => server.pid() === '');
 
   t.log('The old release is refused');
   const token = await invite();
@@ -220,7 +221,7 @@ const upgrade = async (t, { format, commit, refusal }) => {
   t.is(spare.format(), newestFormat);
   await third.stop();
   third.launch(old);
-  await waitFor('the old agent has given up', async () => !third.isUp);
+  await until('the old agent has given up', retrying, async () => !third.isUp);
   t.regex(third.log(), refusal);
 };
 

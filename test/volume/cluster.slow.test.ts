@@ -6,8 +6,9 @@ import { existsSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'ava';
-import { eventually, patienceMs, run, shoalBin, startCloud, type TestCloud } from '../e2e/cloud.ts';
+import { run, shoalBin, startCloud, type TestCloud } from '../e2e/cloud.ts';
 import { lacking, skipIf } from '../skip.ts';
+import { until } from '../until.ts';
 
 const serial = skipIf(test.serial, lacking('qemu-utils', 'python3-openstackclient'));
 let cloud: TestCloud;
@@ -90,7 +91,7 @@ serial('cluster: snapshots, clones, backups and images each keep the data of the
     '--disk-format',
     'qcow2',
   );
-  await eventually('the upload', patienceMs, async () => (await statusOf('clone')) === 'available');
+  await until('the upload', { catches: true }, async () => (await statusOf('clone')) === 'available');
   await volume('create', 'imaged', '--image', 'golden', '--size', '1', '--wait');
   await cloud.shoalOk('image', 'delete', 'golden');
   await volume('backup', 'restore', 'later', '--name', 'restored', '--wait');
@@ -105,7 +106,7 @@ serial('cluster: a volume is freed when the command that serves it is killed', a
   t.regex((await cloud.shoal('volume', 'delete', 'rescue')).err, /current status is in-use/);
   await qemu('qemu-io', '-f', 'raw', '-c', 'write -P 7 0 1M', uri);
   command.kill('SIGKILL');
-  await eventually('it is free', patienceMs, async () => (await statusOf('rescue')) === 'available');
+  await until('it is free', { catches: true }, async () => (await statusOf('rescue')) === 'available');
   t.false(existsSync(socket));
   await io('rescue', 'read -P 7 0 1M');
 });
@@ -140,14 +141,14 @@ serial(
       const answer = await fetch(`${storageUrl}/cut?format=json`, { headers: { 'x-auth-token': token } });
       return answer.ok ? (await answer.json()).length : 0;
     };
-    await eventually('the backup has begun', patienceMs, async () => (await objectCount()) > 0);
+    await until('the backup has begun', { catches: true }, async () => (await objectCount()) > 0);
     process.kill(doomed.pid, 'SIGKILL');
     await asking;
     t.is(await exited, 6);
 
     for (const name of ['large', 'served'])
-      await eventually(`${name} is free`, patienceMs, async () => (await statusOf(name)) === 'available');
-    await eventually('only one copy is left', patienceMs, async () => (await objectCount()) === 49);
+      await until(`${name} is free`, { catches: true }, async () => (await statusOf(name)) === 'available');
+    await until('only one copy is left', { catches: true }, async () => (await objectCount()) === 49);
     await volume('backup', 'restore', 'cut', '--name', 'back', '--wait', '--cloud', 'shoal-2');
     await whileServed('back', (served) =>
       qemu('qemu-img', 'compare', '-f', 'raw', '-F', 'raw', file, served),

@@ -6,7 +6,7 @@ import test from 'ava';
 import { parse } from 'yaml';
 import dashboard from '../../../cli/packaging/prometheus/shoal-dashboard.json' with { type: 'json' };
 import { lacking, skipIf } from '../../skip.ts';
-import { eventually, patienceMs } from '../cloud.ts';
+import { until } from '../../until.ts';
 import { cloud, storageUrl, token, victim } from './cluster.ts';
 
 const rulesFile = 'cli/packaging/prometheus/shoal-alerts.yml';
@@ -46,9 +46,9 @@ export const metricsTests = () => {
     t.is(sample(text, 'shoal_http_request_duration_seconds_count{api="s3",method="GET"}'), 1);
     t.is(sample(text, 'shoal_http_requests_total{api="other",method="other",status="405"}'), 1);
     t.false(text.includes('chosen'));
-    await eventually(
+    await until(
       'no host is suspected',
-      patienceMs,
+      { catches: true },
       async () => sample(await scrape(), 'shoal_hosts{state="alive"}') === 3,
     );
     t.is(sample(text, 'shoal_ready'), 1);
@@ -86,13 +86,13 @@ export const lostQuorumTest = () =>
     const failures = async () => sample(await scrape(), 'shoal_quorum_failures_total');
     const before = await failures();
     for (const name of ['shoal-2', 'shoal-3']) await cloud.shoalOk('dev', 'kill', name);
-    await eventually('a request fails for lack of a quorum', patienceMs, async () => {
+    await until('a request fails for lack of a quorum', { catches: true }, async () => {
       await fetch(`${storageUrl}/chosen/object`, { method: 'PUT', headers: admin, body: 'x' });
       return (await failures()) > before;
     });
-    await eventually(
+    await until(
       'the hosts are seen dead',
-      patienceMs,
+      { catches: true },
       async () => sample(await scrape(), 'shoal_hosts{state="dead"}') === 2,
     );
     const text = await scrape();

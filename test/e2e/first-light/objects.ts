@@ -7,7 +7,8 @@ import { killAgent } from '../../../cli/dev/agent-process.ts';
 import { bytesAt, damageAt, recordsIn } from '../../chunk/stored.ts';
 import { ownTime } from '../../own-time.ts';
 import { skipIf } from '../../skip.ts';
-import { clientsMissing, eventually, patienceMs } from '../cloud.ts';
+import { until } from '../../until.ts';
+import { clientsMissing } from '../cloud.ts';
 import { swift } from './clients.ts';
 import { api, cloud, token, untilGreen, victim } from './cluster.ts';
 
@@ -65,10 +66,10 @@ export const objectTests = () => {
       recordsIn(`${dataDir}/chunks`).find(
         (record) => record.length === bytes.length && bytesAt(record).equals(bytes),
       );
-    await eventually('shoal-2 holds the chunk', patienceMs, async () => goodCopy() !== undefined);
+    await until('shoal-2 holds the chunk', { catches: true }, async () => goodCopy() !== undefined);
     damageAt(goodCopy());
     t.true((await get('shoal-2', 'rot/apple')).body.equals(bytes));
-    await eventually('the copy is mended', patienceMs, async () => goodCopy() !== undefined);
+    await until('the copy is mended', { catches: true }, async () => goodCopy() !== undefined);
   });
 };
 
@@ -83,11 +84,8 @@ export const killTest = () =>
         await killAgent(victim);
         await readBack(t, 'shoal-2', ['before']);
         using lived = ownTime((await cloud.host('shoal-2')).apiUrl, (await cloud.host('shoal-3')).apiUrl);
-        await eventually(
-          'writes work again',
-          writeBackMs,
-          () => upload('shoal-3', 'later', 3_000_000),
-          lived.ms,
+        await until('writes work again', { withinMs: writeBackMs, catches: true, nowMs: lived.ms }, () =>
+          upload('shoal-3', 'later', 3_000_000),
         );
       };
       const uploads = 64;
@@ -99,9 +97,9 @@ export const killTest = () =>
       await Promise.all(Array.from({ length: 16 }, keepUploading));
       t.true(acknowledged.size - 2 >= 0.75 * uploads, `${acknowledged.size} acknowledged`);
       await readBack(t, 'shoal-3');
-      await eventually(
+      await until(
         'health shows the loss',
-        patienceMs,
+        { catches: true },
         async () => (await cloud.health()).status === 'yellow',
       );
     },

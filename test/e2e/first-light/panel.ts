@@ -1,8 +1,8 @@
 /** The panel in a real browser against real agents, without a guest. `panel-story.slow.test.ts` has the whole story. */
 
 import type { Page } from 'playwright-core';
+import { until } from '../../until.ts';
 import { panelSuite, password } from '../browser.ts';
-import { eventually, patienceMs } from '../cloud.ts';
 import {
   choose,
   click,
@@ -124,9 +124,9 @@ export const panelTests = () => {
     const { token, key } = await tokens();
     await logInAs('nemo');
     for (const each of [token, key])
-      await eventually(
+      await until(
         'the token is revoked',
-        patienceMs,
+        { catches: true },
         async () => (await request('GET', each)).status === 401,
       );
     await visit(page, 'images');

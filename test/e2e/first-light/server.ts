@@ -4,7 +4,8 @@ import { join } from 'node:path';
 import test from 'ava';
 import { guestImage } from '../../guest/guest.ts';
 import { skipIf } from '../../skip.ts';
-import { clientsMissing, eventually, patienceMs, qemuMissing, run } from '../cloud.ts';
+import { until } from '../../until.ts';
+import { clientsMissing, qemuMissing, run } from '../cloud.ts';
 import { openstack } from './clients.ts';
 import { api, cloud, victim } from './cluster.ts';
 
@@ -14,9 +15,9 @@ let pid: string;
 
 const machinePids = async () => (await run('pgrep', ['-f', `qemu-system.*${id}`])).out.trim();
 const untilActive = () =>
-  eventually(
+  until(
     'dory is ACTIVE',
-    patienceMs,
+    { catches: true },
     async () =>
       (await api.compute.call('GET /servers/:serverId', { serverId: id })).server.status === 'ACTIVE',
   );
@@ -36,7 +37,7 @@ export const bootTest = () =>
       );
       [{ id }] = await api.compute.list('GET /servers');
       await untilActive();
-      await eventually('dory greets on its console', patienceMs, async () => {
+      await until('dory greets on its console', { catches: true }, async () => {
         const { output } = await api.compute.call('POST /servers/:serverId/action', {
           serverId: id,
           body: { 'os-getConsoleOutput': {} },
@@ -73,5 +74,5 @@ export const serverReturnTest = () =>
       'server delete dory --wait',
     );
     t.is(shown.trim(), 'ACTIVE');
-    await eventually('the machine is gone', patienceMs, async () => (await machinePids()) === '');
+    await until('the machine is gone', { catches: true }, async () => (await machinePids()) === '');
   });

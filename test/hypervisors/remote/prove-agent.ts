@@ -1,7 +1,6 @@
 /** A server's whole life on a remote hypervisor, through a real agent and the OpenStack APIs. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
 import { GiB } from '../../../proto/units.ts';
 import { startCloud, type TestCloud } from '../../e2e/cloud.ts';
@@ -32,7 +31,7 @@ const clientOf = async (cloud: TestCloud, name: string) => {
   };
 };
 
-const slowly = (what: string, look: () => Promise<unknown>) => until(what, () => sleep(300).then(look));
+const slowly = { firstAfterMs: 300, everyMs: 300 };
 
 export const proveAgent = (remote: Remote): void =>
   test.serial(`${remote.name}: a server's life through a real agent and the Compute API`, async (t) => {
@@ -79,7 +78,7 @@ export const proveAgent = (remote: Remote): void =>
       user_data: Buffer.from(userData).toString('base64'),
     };
     const create = (more = {}) => call('POST', '/compute/v2.1/servers', { server: { ...fields, ...more } });
-    await slowly('the remote host', async () => !(await findings()).includes('cannot use'));
+    await until('the remote host', slowly, async () => !(await findings()).includes('cannot use'));
     await t.throwsAsync(create({ security_groups: [{ name: 'default' }] }), {
       message: /: 400 .*cannot enforce/,
     });
@@ -87,7 +86,7 @@ export const proveAgent = (remote: Remote): void =>
     const { id } = (await create()).server;
     const path = `/compute/v2.1/servers/${id}`;
     const reaches = (status: string) =>
-      slowly(status, async () => {
+      until(status, slowly, async () => {
         const { server } = await call('GET', path);
         if (server.status === 'ERROR') throw new Error(server.fault.message);
         return server.status === status && !server['OS-EXT-STS:task_state'];
@@ -102,14 +101,14 @@ export const proveAgent = (remote: Remote): void =>
       (await call('POST', `${path}/action`, { 'os-getConsoleOutput': {} })).output;
     const boots = (count: number) =>
       remote.runsGuests &&
-      slowly(`boot ${count}`, async () => (await output()).split('shoal-guest: ready').length > count);
+      until(`boot ${count}`, slowly, async () => (await output()).split('shoal-guest: ready').length > count);
 
     await reaches('ACTIVE');
     const [port] = (await call('GET', `/network/v2.0/ports?device_id=${id}`)).ports;
     const nics = [`${port.mac_address} ${networks.lab}`];
     t.like(await host.describe(id), { power: 'running', vcpus: 1, memoryMiB: 128, diskBytes: GiB, nics });
     if (remote.runsGuests)
-      await slowly('user data', async () => (await output()).includes('user-data exit 0'));
+      await until('user data', slowly, async () => (await output()).includes('user-data exit 0'));
     const seen = remote.runsGuests ? await output() : await host.configDrive(id);
     t.true(seen.includes(keypair.public_key.trim()), 'the key');
     t.true(seen.includes(`"ip_address":"${port.fixed_ips[0].ip_address}"`), 'the address');
@@ -117,8 +116,9 @@ export const proveAgent = (remote: Remote): void =>
     await act({ pause: null }, 'PAUSED', 'paused');
     await act({ unpause: null }, 'ACTIVE', 'running');
     const { image_id: snapshot } = await call('POST', `${path}/action`, { createImage: { name: 'copy' } });
-    await slowly(
+    await until(
       'the snapshot',
+      slowly,
       async () => (await call('GET', `/image/v2/images/${snapshot}`)).status === 'active',
     );
     await reaches('ACTIVE');
@@ -129,7 +129,7 @@ export const proveAgent = (remote: Remote): void =>
     await boots(3);
 
     await restart(host.link.cut);
-    await slowly('the finding', async () => (await findings()).includes('Cannot reach 127.0.0.1'));
+    await until('the finding', slowly, async () => (await findings()).includes('Cannot reach 127.0.0.1'));
     t.is((await call('GET', path)).server.status, 'ACTIVE');
     await call('POST', `${path}/action`, { 'os-stop': null });
     host.link.restore();
@@ -146,8 +146,9 @@ export const proveAgent = (remote: Remote): void =>
     t.regex(shown[0], new RegExp(`hypervisors\\.${remote.name}\\.address`));
     for (const secret of host.secrets()) t.false(shown.join().includes(secret.slice(0, 20).split('<')[0]));
     await call('DELETE', path);
-    await slowly(
+    await until(
       'the deletion',
+      slowly,
       async () => (await call('GET', '/compute/v2.1/servers')).servers.length === 0,
     );
     t.deepEqual([await host.inventory(), await host.violations()], [empty, []]);

@@ -7,9 +7,10 @@ import test from 'ava';
 import { parse } from 'yaml';
 import { callbackPath } from '../../../proto/rest/identity/federation.ts';
 import { startHorizon } from '../../automation/horizon.ts';
-import { eventually, must, openstackProgram, run, shoalBin, startCloud } from '../../e2e/cloud.ts';
+import { must, openstackProgram, run, shoalBin, startCloud } from '../../e2e/cloud.ts';
 import { click, see } from '../../e2e/steps.ts';
 import { lacking, skipIf } from '../../skip.ts';
+import { until } from '../../until.ts';
 import { bob, startGlewlwyd } from './glewlwyd.ts';
 import { startProvider } from './provider.ts';
 
@@ -124,7 +125,7 @@ const shoalLogin = async (t, source, ...args) => {
   child.stderr.on('data', (text) => {
     said += text;
   });
-  await eventually('it names a page', stepMs, async () => said.includes('\n'));
+  await until('it names a page', { withinMs: stepMs, catches: true }, async () => said.includes('\n'));
   const page = await open(t, /http\S+/.exec(said)?.[0] ?? said);
   if (source === 'sso' && args.includes('--device')) await click(page, 'Confirm');
   await signIn[source](page);
@@ -244,7 +245,11 @@ withClients(
     });
     // Ctrl-D ends the secret, and the address is pasted after that.
     child.stdin.write(`${secret}\n\x04`);
-    await eventually('it names a page', stepMs, async () => /Paste/.test(said) || child.exitCode !== null);
+    await until(
+      'it names a page',
+      { withinMs: stepMs, catches: true },
+      async () => /Paste/.test(said) || child.exitCode !== null,
+    );
     const page = await open(t, /Log in at (\S+)/.exec(said)?.[1] ?? said);
     // As on another machine, the browser does not reach the command.
     await page.route(/\/callback\?/, (route) => route.abort());

@@ -6,8 +6,8 @@ import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { Agent, fetch } from 'undici';
-import { eventually, patienceMs } from '../../e2e/cloud.ts';
 import { takePorts } from '../../ports.ts';
+import { until } from '../../until.ts';
 
 export const bob = { username: 'bob', password: 'correct horse' };
 
@@ -84,9 +84,9 @@ export const startGlewlwyd = async (parent, redirectUris, secret) => {
     });
   const caFile = join(directory, 'ca.pem');
   const dispatcher = new Agent({ connect: { ca: readFileSync(caFile) } });
-  await eventually(
+  await until(
     'glewlwyd answers',
-    patienceMs,
+    { catches: true },
     async () => server.exitCode !== null || (await fetch(`${url}/config`, { dispatcher })).ok,
   );
   if (server.exitCode !== null) throw new Error(log);

@@ -4,8 +4,8 @@ import { generateKeyPairSync } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { eventually, patienceMs } from '../../e2e/cloud.ts';
 import { takePorts } from '../../ports.ts';
+import { until } from '../../until.ts';
 
 const configure = (directory, issuer, clients) => {
   const { privateKey, publicKey } = generateKeyPairSync('rsa', { modulusLength: 2048 });
@@ -77,9 +77,9 @@ export const startLemonldap = async (parent, clients) => {
   server.stderr.on('data', (text) => {
     log += text;
   });
-  await eventually(
+  await until(
     'LemonLDAP::NG answers',
-    patienceMs,
+    { catches: true },
     async () => server.exitCode !== null || Boolean(await fetch(issuer)),
   );
   if (server.exitCode !== null) throw new Error(log);

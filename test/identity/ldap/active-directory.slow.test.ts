@@ -6,9 +6,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
 import { Client } from 'ldapts';
-import { eventually, patienceMs } from '../../e2e/cloud.ts';
 import { notIsolated } from '../../fabric/box.ts';
 import { lacking, skipIf } from '../../skip.ts';
+import { until } from '../../until.ts';
 import { openDomain, presetOptions } from './company.ts';
 import { base, change, execute, makeCertificate } from './slapd.ts';
 
@@ -51,7 +51,7 @@ const startSamba = async (t) => {
     if (server.kill()) await once(server, 'exit');
     await rm(folder, { recursive: true });
   });
-  await eventually('samba', patienceMs, () =>
+  await until('samba', { catches: true }, () =>
     root.bind('Administrator@example.com', password).then(() => true),
   );
   return { ca, root };
