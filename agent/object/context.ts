@@ -12,6 +12,7 @@ import type { Runtime } from '../runtime/ports.ts';
 import { checkAccess, isOwner, isStranger, refusalOf, type Target, type Use } from './access/access.ts';
 import { type Caller, defaultDomain } from './access/access-list.ts';
 import { accountLevel } from './access/account-list.ts';
+import { judgeObject } from './access/judged-object.ts';
 import type { Rates } from './access/rates.ts';
 import { decidePolicy, statementsOf } from './bucket-policy/decide.ts';
 import type { Statement } from './bucket-policy/document.ts';
@@ -75,15 +76,15 @@ const repairs: readonly string[] = ['s3:GetBucketPolicy', 's3:PutBucketPolicy', 
 const tagFacts = async (
   { objects }: Pick<Context, 'objects'>,
   { project, container, object, versionId }: Target,
+  caller: Caller,
   row: ContainerRow,
 ): Promise<Facts> => {
   if (object === undefined || object === '') return new Map();
-  const found = await objects
-    .get(placeOf({ project, container, object }, row), versionId)
-    .catch((cause: unknown) => {
-      if (hasCode(cause, 'NOT_FOUND')) return undefined;
-      throw cause;
-    });
+  const place = placeOf({ project, container, object }, row);
+  const found = await judgeObject(caller, place, versionId, objects.get).catch((cause: unknown) => {
+    if (hasCode(cause, 'NOT_FOUND')) return undefined;
+    throw cause;
+  });
   return new Map(
     Object.entries(found?.tags ?? {}).map(([name, value]) => [
       `${tagFactPrefix}${name.toLowerCase()}`,
@@ -104,7 +105,7 @@ const factsFor = async (
   const asksTags = policy.some(({ conditions }) =>
     conditions.some(({ key }) => key.startsWith(tagFactPrefix)),
   );
-  return row && asksTags ? new Map([...facts, ...(await tagFacts(context, target, row))]) : facts;
+  return row && asksTags ? new Map([...facts, ...(await tagFacts(context, target, caller, row))]) : facts;
 };
 
 const denied = (by: string): ShoalError =>

@@ -27,12 +27,12 @@ import type { Place } from './place.ts';
 import { chunkUser } from './records.ts';
 import { type Opener, type Range, sealBytes, unsealBytes } from './seal.ts';
 import { defaultLock } from './version/locks.ts';
-import { versionIdOf } from './version/versions.ts';
+import { shownVersionId, versionIdOf } from './version/versions.ts';
 import { openObjectMoves } from './write/object-moves.ts';
 import { openObjectPosts } from './write/object-posts.ts';
 import { openObjectRemovals } from './write/object-removals.ts';
 import { type Check, type CommitOptions, type ObjectParts, openObjectTurns } from './write/object-turn.ts';
-import { noObject, openObjectVersions } from './write/object-versions.ts';
+import { changedMeanwhile, noObject, openObjectVersions } from './write/object-versions.ts';
 import type { Ahead } from './write/read-ahead.ts';
 
 export interface Upload {
@@ -64,7 +64,8 @@ export interface Upload {
 }
 
 export interface CopyOptions {
-  readonly versionId?: string | undefined;
+  /** The row that the caller may read. No other upload is copied. Default whichever is current. */
+  readonly judged?: ObjectRow | undefined;
   readonly check?: Check | undefined;
   readonly lock?: Lock | undefined;
   readonly storageClass?: StorageClass | undefined;
@@ -207,10 +208,14 @@ export const openObjectRows = (parts: ObjectParts) => {
       from: Place,
       to: Place,
       factsOf: (source: ObjectRow) => NewFacts,
-      { versionId, check, lock, storageClass, link }: CopyOptions = {},
+      { judged, check, lock, storageClass, link }: CopyOptions = {},
     ): Promise<{ source: ObjectRow; row: ObjectRow }> {
+      const findSource = (): Promise<ObjectRow | undefined> =>
+        judged && from.versions ? findVersion(from, shownVersionId(judged)) : find(from);
       for (let attempt = 0; attempt < racesMax; attempt++) {
-        const source = await get(from, versionId);
+        const source = judged && attempt === 0 ? judged : await findSource();
+        if (judged && source?.upload !== judged.upload) throw changedMeanwhile(from.name);
+        if (!source) throw noObject(from.name);
         if (source.long)
           throw new ShoalError(
             'TOO_LARGE',
@@ -227,7 +232,7 @@ export const openObjectRows = (parts: ObjectParts) => {
         const stored = await settled(upload, async () => {
           if (source.content.kind === 'chunks') {
             // Still the same upload, kept as it was: its chunks had a user the whole time.
-            const now = await (versionId === undefined ? find(from) : findVersion(from, versionId));
+            const now = await findSource();
             if (now?.upload !== source.upload || now.heldBy !== source.heldBy) {
               await releaseContent(source.content, upload);
               return undefined;

@@ -21,7 +21,8 @@ const unlessGone = (thrown: unknown): void => {
 /** Retention, also in compliance mode, and legal holds bind a project's users. They end with the project. */
 const deleteVersion = async ({ objects }: Context, place: Place, version: ObjectRow): Promise<void> => {
   const id = shownVersionId(version);
-  if (place.locking && !version.isMarker) await objects.changeLock(place, id, () => ({})).catch(unlessGone);
+  if (place.locking && !version.isMarker)
+    await objects.changeLock(place, { versionId: id }, () => ({})).catch(unlessGone);
   await objects.deleteVersion(place, id, { promotes: false });
 };
 

@@ -155,11 +155,13 @@ test('races: a deletion that an agent left half done hinders nobody', async (t) 
 
 test('races: a POST to an upload that was replaced meanwhile changes nothing', async (t) => {
   const { hook, plan } = once();
-  const { call } = await serveObjects(t, { tables: hookedTables(hook) });
+  const tables = shared(hookedTables(hook));
+  const { call, content } = await serveObjects(t, { tables });
+  const other = await serveObjects(t, { tables, content });
   await call('PUT', '/c');
   await call('PUT', '/c/o', { body: 'old' });
   plan('object-post put', async () => {
-    await call('PUT', '/c/o', { body: 'new', headers: { 'X-Object-Meta-A': 'new' } });
+    await other.call('PUT', '/c/o', { body: 'new', headers: { 'X-Object-Meta-A': 'new' } });
   });
   t.is((await call('POST', '/c/o', { headers: { 'X-Object-Meta-A': 'posted' } })).status, 202);
   const get = await call('GET', '/c/o');

@@ -142,11 +142,11 @@ test('what was posted to an object goes with it, and stays with a version', asyn
   t.is(await postsAfter(() => put('a')), 1);
 });
 
-test('tags and locks for an object that goes meanwhile are refused and leave no row', async (t) => {
+test('tags and locks for an object that goes meanwhile leave no row', async (t) => {
   const { call, put, tag, count, records, place, versioning, set } = await open(t);
   await put('a');
   before(records.posts, 'put', () => records.objects.delete(place.id, 'a'));
-  t.deepEqual([(await tag('a?')).code, await count('posts')], ['NoSuchKey', 0]);
+  t.deepEqual([(await tag('a?')).status, await count('posts')], [200, 0]);
   await versioning();
   await set('?object-lock', 'ObjectLockConfiguration(ObjectLockEnabled=Enabled)');
   const hold = async (id) =>

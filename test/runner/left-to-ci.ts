@@ -82,6 +82,7 @@ const byReason = {
     'compute/power/cluster-stop',
     'membership/contacts',
     'object/hosts',
+    'object/part-races',
     'object/split',
     'volume/races',
   ],

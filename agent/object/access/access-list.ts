@@ -8,6 +8,7 @@ import type { Statement } from '../bucket-policy/document.ts';
 import type { Facts } from '../bucket-policy/facts.ts';
 import { headerValueBytesMax } from '../limits.ts';
 import type { Asker } from '../model/asker.ts';
+import type { Judged } from './judged-object.ts';
 
 const refuse = (message: string): never => {
   throw new ShoalError('BAD_REQUEST', message);
@@ -115,6 +116,7 @@ export interface Caller {
   readonly limits?: readonly Statement[] | undefined;
   /** What those policies may ask about the request to a bucket of that project. */
   readonly facts?: (project: string, nowMs: number) => Facts;
+  readonly judged?: Judged;
 }
 
 /** `use`: what is to be done; listing by referrer takes `.rlistings` as well. `isOpen`: does the public count? */

@@ -79,10 +79,12 @@ const expire = async (
   return count;
 };
 
+/** A copy onto itself may keep the upload, and makes the object young again. */
 const onlyIf =
-  (upload: ObjectRow['upload']): Check =>
+  ({ upload, changedAtMs }: ObjectRow): Check =>
   (current) => {
-    if (current?.upload !== upload) throw new ShoalError('PRECONDITION_FAILED', 'It was replaced meanwhile');
+    if (current?.upload !== upload || current.changedAtMs !== changedAtMs)
+      throw new ShoalError('PRECONDITION_FAILED', 'It was replaced meanwhile');
   };
 
 /** What is too small for a code stays as it is. */
@@ -119,7 +121,7 @@ const sweepObjects = async (sweep: Sweep): Promise<number> => {
       changed += await moveTo(sweep, step.name, step.row, storageClass);
       continue;
     }
-    const [place, check] = [placeFor(step.name), onlyIf(step.row.upload)];
+    const [place, check] = [placeFor(step.name), onlyIf(step.row)];
     changed += await expire(
       sweep,
       'lifecycle.expire',

@@ -79,7 +79,7 @@ export const getObjectAcl = async (context: S3Context, ask: S3Ask): Promise<ApiA
 export const putObjectAcl = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
   const versionId = versionAsked(ask);
   const name = versionId === undefined ? 's3:PutObjectAcl' : 's3:PutObjectVersionAcl';
-  const { bucket, row } = await openObject(
+  const { bucket, row, named } = await openObject(
     context,
     ask,
     { name, use: 'writeContainer', grant: 'WRITE_ACP' },
@@ -90,7 +90,7 @@ export const putObjectAcl = async (context: S3Context, ask: S3Ask): Promise<ApiA
   const acl = { ...(await aclPut(ask, owner)), ...(more && { grants: more }) };
   checkGrants(acl.grants, bucket.row.bucket);
   await checkGrantees(context, acl.grants);
-  await context.objects.amend(placeIn(bucket, ask.key), versionId, () => acl);
+  await context.objects.amend(placeIn(bucket, ask.key), { judged: named }, () => acl);
   record(context, ask, 'object.acl');
   return {};
 };

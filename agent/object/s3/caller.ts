@@ -21,6 +21,7 @@ export const callerOf = ({
   limits,
   asker: askerOf({ principal, remoteAddress, requestId }),
   referrer: headers.referer,
+  judged: {},
   usedList: () => {
     trail.isByList = true;
   },

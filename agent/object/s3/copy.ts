@@ -1,10 +1,11 @@
 /** CopyObject: an object's chunks get a second user, no byte moves. */
 import type { ApiAnswer } from '../../http/port.ts';
+import { anewIfReplaced } from '../access/judged-object.ts';
 import { objectBytesMax } from '../limits.ts';
 import type { ObjectRow } from '../object-row.ts';
 import { checkConditions } from '../read/conditions.ts';
 import { httpSeconds } from '../time.ts';
-import { copyInto, storeInto } from '../use-case/store-object.ts';
+import { copyCheck, copyInto, storeInto } from '../use-case/store-object.ts';
 import { addressOf } from './address.ts';
 import { record, type S3Ask, type S3Context } from './ask.ts';
 import { timeText, xmlAnswer } from './bucket.ts';
@@ -61,7 +62,7 @@ export const openSource = async (context: S3Context, ask: S3Ask, from: ObjectNam
   return opened;
 };
 
-export const copyObject = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
+const copyOnce = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
   const { range } = ask.headers;
   if (range !== undefined)
     throw s3Error('InvalidArgument', 'RANGE is not supported in Copy!', {
@@ -69,7 +70,7 @@ export const copyObject = async (context: S3Context, ask: S3Ask): Promise<ApiAns
     });
   const from = copySourceOf(ask);
   const target = await openTarget(context, ask, { name: 's3:PutObject', use: 'writeObject' });
-  const { bucket, row, thing, isLinked } = await openSource(context, ask, from);
+  const { bucket, row, named, thing, isLinked } = await openSource(context, ask, from);
   const isItself = from.bucket === ask.bucket && from.key === ask.key && from.versionId === undefined;
   const directives = [ask.headers['x-amz-metadata-directive'], ask.headers['x-amz-tagging-directive']];
   if (
@@ -87,15 +88,16 @@ export const copyObject = async (context: S3Context, ask: S3Ask): Promise<ApiAns
       'InvalidRequest',
       'The specified copy source is larger than the maximum allowable size for a copy source',
     );
-  const check = writeCheck(ask);
+  const source = { place: placeIn(bucket, from.key), row: named, versionId: from.versionId };
+  const asked = writeCheck(ask);
+  const check = copyCheck(source, target.place, asked);
   const lock = lockAsked(ask, target.container, context.runtime.clock.wallMs());
   const storageClass = storageClassAsked(context, ask.headers);
-  check?.(await context.objects.find(target.place));
+  asked?.(await context.objects.find(target.place));
   const factsOf = (source: ObjectRow) => ({
     ...factsOfCopy(ask.headers, source),
     ...ownerFacts(ask, target),
   });
-  const { versionId } = from;
   const wish = sealAsked(ask.headers);
   // Swift's large objects become one plain object; a link's target has its own place; another key makes other bytes.
   const managed = wish?.kind === 'customer' ? undefined : wish;
@@ -113,7 +115,7 @@ export const copyObject = async (context: S3Context, ask: S3Ask): Promise<ApiAns
         ...(lock && { kind: { lock } }),
       }).catch(orNoBucket(ask.bucket))
     : (
-        await copyInto(context, { place: placeIn(bucket, from.key), row, versionId }, target, factsOf, {
+        await copyInto(context, source, target, factsOf, {
           check,
           lock,
           storageClass,
@@ -135,3 +137,6 @@ export const copyObject = async (context: S3Context, ask: S3Ask): Promise<ApiAns
     },
   );
 };
+
+export const copyObject = (context: S3Context, ask: S3Ask): Promise<ApiAnswer> =>
+  anewIfReplaced(ask.caller, () => copyOnce(context, ask));

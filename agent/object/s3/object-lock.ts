@@ -1,10 +1,10 @@
 /** Object lock: of a bucket its default, of a version its retention and its legal hold. */
-import { hasCode } from '../../../proto/error.ts';
 import type { ApiAnswer } from '../../http/port.ts';
 import type { Lock } from '../model/lock.ts';
 import { record, type S3Ask, type S3Context } from './ask.ts';
 import { xmlAnswer } from './bucket.ts';
 import { changeSettings, openBucket, placeIn } from './bucket-access.ts';
+import { changeObject } from './change-object.ts';
 import { versionHeader } from './facts.ts';
 import {
   configurationText,
@@ -77,13 +77,9 @@ const setLock = async (
 ): Promise<ApiAnswer> => {
   const bucket = await openBucket(context, ask, { name, use: 'writeObject' });
   wantLocks(bucket.row);
-  const versionId = versionAsked(ask);
-  const row = await context.objects.changeLock(placeIn(bucket, ask.key), versionId, change).catch((cause) => {
-    if (!hasCode(cause, 'NOT_FOUND')) throw cause;
-    throw s3Error(versionId === undefined ? 'NoSuchKey' : 'NoSuchVersion', undefined, {
-      fields: { Key: ask.key },
-    });
-  });
+  const row = await changeObject(ask, bucket, (place, meant) =>
+    context.objects.changeLock(place, meant, change),
+  );
   record(context, ask, 'object.lock', { call: name.slice('s3:'.length) });
   return { headers: versionHeader(bucket.row, row) };
 };

@@ -2,6 +2,7 @@
 import { hasCode, type ShoalError } from '../../../proto/error.ts';
 import type { ApiAnswer } from '../../http/port.ts';
 import { actsFor, grantsAllow } from '../access/grants-allow.ts';
+import { judgedObject } from '../access/judged-object.ts';
 import { headerValue } from '../metadata.ts';
 import { partsOf } from '../multipart/long-parts.ts';
 import { largeEtag, type ObjectRow } from '../object-row.ts';
@@ -35,6 +36,8 @@ export interface Opened {
   readonly thing: Readable;
   /** The key names a symlink, and `row` is its target's. */
   readonly isLinked: boolean;
+  /** The key's own row, also if that is a symlink. */
+  readonly named: ObjectRow;
 }
 
 /** Why there is nothing to read. Whoever may not list a bucket does not learn which keys it lacks. */
@@ -88,7 +91,8 @@ export const openObject = async (
   if (refusal && (!action.grant || !hasCode(refusal, 'FORBIDDEN') || isDenied(refusal))) throw refusal;
   const reader = { ...readerOf(context, ask), customerKey: customer?.key };
   const place = placeIn(bucket, from.key);
-  const row = await (ending?.(place) ?? context.objects.get(place, from.versionId)).catch(async (cause) => {
+  const reading = judgedObject(ask.caller, place, from.versionId) ?? ending?.(place);
+  const row = await (reading ?? context.objects.get(place, from.versionId)).catch(async (cause) => {
     if (!hasCode(cause, 'NOT_FOUND')) throw cause;
     // Nor is there an access list that would let somebody in.
     throw await missing(context, ask, bucket, from);
@@ -104,12 +108,19 @@ export const openObject = async (
   // Whoever looks at its access list needs no key.
   if (action.use === 'readObject' && !row.link) checkSealKey(context, row.seal, customer);
   if (!row.link)
-    return { bucket, row, isLinked: false, thing: shown(await openReadable(reader, bucket.project, row)) };
+    return {
+      bucket,
+      row,
+      named: row,
+      isLinked: false,
+      thing: shown(await openReadable(reader, bucket.project, row)),
+    };
   const found = await findObject(reader, row.link);
   if (action.use === 'readObject') checkSealKey(context, found.row.seal, customer);
   return {
     bucket,
     row: found.row,
+    named: row,
     isLinked: true,
     thing: shown(await openReadable(reader, found.path.project, found.row)),
   };

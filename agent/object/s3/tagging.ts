@@ -1,12 +1,12 @@
 /** Reading and changing the tags of an object's version, and of a bucket. */
-import { hasCode } from '../../../proto/error.ts';
 import type { ApiAnswer } from '../../http/port.ts';
 import { requestTagFacts } from '../bucket-policy/facts.ts';
 import type { Metadata } from '../metadata.ts';
 import { record, type S3Ask, type S3Context } from './ask.ts';
 import { xmlAnswer } from './bucket.ts';
-import { changeSettings, openBucket, placeIn } from './bucket-access.ts';
+import { changeSettings, openBucket } from './bucket-access.ts';
 import { knowing } from './caller.ts';
+import { changeObject } from './change-object.ts';
 import { versionHeader } from './facts.ts';
 import { openObject } from './object.ts';
 import { s3Error } from './s3-error.ts';
@@ -33,14 +33,9 @@ const setTags = async (
   const name = `s3:${verb}Object${versionId === undefined ? '' : 'Version'}Tagging` as const;
   const caller = knowing(ask.caller, requestTagFacts(tags));
   const bucket = await openBucket(context, { ...ask, caller }, { name, use: 'writeObject' });
-  const row = await context.objects
-    .amend(placeIn(bucket, ask.key), versionId, () => ({ tags }))
-    .catch((cause) => {
-      if (!hasCode(cause, 'NOT_FOUND')) throw cause;
-      throw s3Error(versionId === undefined ? 'NoSuchKey' : 'NoSuchVersion', undefined, {
-        fields: { Key: ask.key },
-      });
-    });
+  const row = await changeObject(ask, bucket, (place, meant) =>
+    context.objects.amend(place, meant, () => ({ tags })),
+  );
   record(context, ask, 'object.update', { tags: Object.keys(tags).length });
   return versionHeader(bucket.row, row);
 };

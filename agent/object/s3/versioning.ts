@@ -72,7 +72,7 @@ export const listVersions = async (context: S3Context, ask: S3Ask): Promise<ApiA
     for await (const { name, row, versionId, isLatest } of walkVersions(
       { records: context.records, clock: context.runtime.clock },
       bucket.row.id,
-      { prefix, marker, versionMarker },
+      { prefix, marker, versionMarker, withPosts: !bucket.row.isUnposted },
     )) {
       const end = delimiter === '' ? -1 : name.indexOf(delimiter, prefix.length);
       const folder = end < 0 ? undefined : name.slice(0, end + delimiter.length);

@@ -30,6 +30,7 @@ export const asked = (request: Ask): Asked => ({
     asker: askerOf(request),
     referrer: headerText(request.headers, 'referer'),
     grant: request.grant,
+    judged: {},
     deletes: request.method === 'DELETE',
     facts: (project, nowMs) =>
       factsOf({ ...request, principal: request.principal, project, nowMs }, 'version-id'),

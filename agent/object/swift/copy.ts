@@ -3,6 +3,7 @@
 import { ShoalError } from '../../../proto/error.ts';
 import type { ApiAnswer } from '../../http/port.ts';
 import { latestMs } from '../../runtime/deletion.ts';
+import { anewIfReplaced } from '../access/judged-object.ts';
 import type { Context } from '../context.ts';
 import { headerText, manifestHeader, metadataHeaders } from '../metadata.ts';
 import { parseWanted, rawManifest } from '../multipart/manifest.ts';
@@ -11,14 +12,21 @@ import type { NewFacts, ObjectRow } from '../object-row.ts';
 import { type ByteRange, parseRange } from '../read/byte-range.ts';
 import { httpDate } from '../time.ts';
 import { type Found, findObject, manifestOf, openReadable, type Readable } from '../use-case/readable.ts';
-import { copyInto, openTarget, storeInto, type Target } from '../use-case/store-object.ts';
+import { copyCheck, copyInto, openTarget, storeInto, type Target } from '../use-case/store-object.ts';
 import { shownVersionId } from '../version/versions.ts';
+import type { Check } from '../write/object-turn.ts';
 import { type Ask, asked, readerOf, record, versionAsked } from './ask.ts';
 import { factsOfCopy } from './facts.ts';
 import { storeManifest } from './large-object.ts';
 import { copiedLink } from './link.ts';
 import { partAsked } from './part-number.ts';
 import { checkPutConditions, stored } from './put-steps.ts';
+
+interface Destination {
+  readonly path: ObjectPath;
+  readonly target: Target;
+  readonly check: Check | undefined;
+}
 
 const withoutManifest = (facts: NewFacts): NewFacts => {
   const { [manifestHeader]: _manifest, ...kept } = facts.kept;
@@ -42,7 +50,7 @@ const rangesOf = ({ headers }: Ask, { bytes }: Readable) => parseRange(headers.r
 const copyBytes = async (
   context: Context,
   request: Ask,
-  target: Target,
+  { target, check }: Destination,
   thing: Readable,
   facts: NewFacts,
 ): Promise<ObjectRow> => {
@@ -53,6 +61,7 @@ const copyBytes = async (
     bytes: range ? range.end - range.start : thing.bytes,
     signal: request.signal,
     how: 'ObjectCreated:Copy',
+    ...(check && { check }),
   });
 };
 
@@ -61,7 +70,7 @@ const copyRow = async (
   context: Context,
   request: Ask,
   found: Found & { readonly versionId: string | undefined },
-  to: { readonly path: ObjectPath; readonly target: Target },
+  to: Destination,
 ): Promise<{ readonly source: ObjectRow; readonly row: ObjectRow }> => {
   const { row } = found;
   const reader = readerOf(context, request);
@@ -78,13 +87,18 @@ const copyRow = async (
   const isLarge = row.large !== undefined || row.kept[manifestHeader] !== undefined;
   if ((isLarge && !asManifest) || request.headers.range !== undefined) {
     const thing = await openReadable(reader, found.path.project, row);
-    return { source: row, row: await copyBytes(context, request, to.target, thing, factsOf(row)) };
+    return { source: row, row: await copyBytes(context, request, to, thing, factsOf(row)) };
   }
   const link = row.link && copiedLink(request, row.link, to.path.project);
-  return copyInto(context, found, to.target, factsOf, { link });
+  return copyInto(context, found, to.target, factsOf, { link, check: to.check });
 };
 
-const copy = async (context: Context, request: Ask, from: ObjectPath, to: ObjectPath): Promise<ApiAnswer> => {
+const copyOnce = async (
+  context: Context,
+  request: Ask,
+  from: ObjectPath,
+  to: ObjectPath,
+): Promise<ApiAnswer> => {
   const { caller } = asked(request);
   const reader = readerOf(context, request);
   const versionId = versionAsked(request);
@@ -94,9 +108,10 @@ const copy = async (context: Context, request: Ask, from: ObjectPath, to: Object
   opening.catch(() => {});
   const found = await findObject(reader, from, { versionId, follow });
   const target = await opening;
-  await checkPutConditions(context, request, target.place);
+  const condition = await checkPutConditions(context, request, target.place);
   const whole = { ...found, versionId: found.isLinked ? undefined : versionId };
-  const done = await copyRow(context, request, whole, { path: to, target });
+  const check = copyCheck(whole, target.place, condition.check);
+  const done = await copyRow(context, request, whole, { path: to, target, check });
   record(context, request, 'object.copy', to, {
     from: `${from.container}/${from.object}`,
     bytes: done.row.bytes,
@@ -111,6 +126,9 @@ const copy = async (context: Context, request: Ask, from: ObjectPath, to: Object
     ...metadataHeaders('object', done.row.metadata),
   });
 };
+
+const copy: typeof copyOnce = (context, request, from, to) =>
+  anewIfReplaced(asked(request).caller, () => copyOnce(context, request, from, to));
 
 /** PUT with X-Copy-From: the body must be empty. */
 export const copyHere = async (

@@ -8,6 +8,7 @@ import type { ObjectPath } from '../name.ts';
 import type { NewFacts, ObjectRow } from '../object-row.ts';
 import { checkManifest, segmentPaths } from '../use-case/large-object.ts';
 import { openTarget, storeInto, type Target } from '../use-case/store-object.ts';
+import type { Check } from '../write/object-turn.ts';
 import { type Ask, asked, readerOf, record, versionAsked } from './ask.ts';
 import { deleteOne, newDeleteReport } from './bulk-delete.ts';
 import { answerReport, isTooMany, reportFormat, statusText } from './bulk-report.ts';
@@ -38,7 +39,12 @@ async function* once(text: string): AsyncGenerator<Uint8Array> {
 export const storeManifest = async (
   context: Context,
   request: Ask,
-  to: { readonly path: ObjectPath; readonly target: Target; readonly facts: NewFacts },
+  to: {
+    readonly path: ObjectPath;
+    readonly target: Target;
+    readonly facts: NewFacts;
+    readonly check?: Check | undefined;
+  },
   wanted: readonly Wanted[],
 ): Promise<ObjectRow> => {
   const expected = expectedMd5(request);
@@ -48,7 +54,9 @@ export const storeManifest = async (
       'UNPROCESSABLE',
       `The ETag of the segments is ${large.etag}, the header says ${expected}`,
     );
-  const condition = await checkPutConditions(context, request, to.target.place);
+  const condition = to.check
+    ? { check: to.check }
+    : await checkPutConditions(context, request, to.target.place);
   return storeInto(context, to.target, {
     ...condition,
     source: once(text),

@@ -5,6 +5,7 @@ import { ShoalError } from '../../../proto/error.ts';
 import { apiPrefix } from '../../../proto/rest/route.ts';
 import type { ApiAnswer } from '../../http/port.ts';
 import { earliestMs, latestMs } from '../../runtime/deletion.ts';
+import { judgedObject } from '../access/judged-object.ts';
 import { type Context, openPlace, placeOf } from '../context.ts';
 import { headerText, manifestHeader } from '../metadata.ts';
 import { lockReason } from '../model/lock.ts';
@@ -204,9 +205,8 @@ export const updateObject = async (context: Context, request: Ask): Promise<ApiA
     throw new ShoalError('BAD_REQUEST', 'POST to a specific version is not allowed');
   const { place } = await openPlace(context, 'writeObject', path, caller);
   const nowMs = latestMs(context.runtime.clock);
-  let link: Link | undefined;
-  await context.objects.post(place, async (old) => {
-    link = old.link;
+  const judged = await judgedObject(caller, place);
+  const { link } = await context.objects.amend(place, { judged }, async (old) => {
     const facts = factsOfPost(request.headers, nowMs, old);
     // The header decides which bytes the version returns.
     if (facts.kept[manifestHeader] !== old.kept[manifestHeader]) {
@@ -217,7 +217,7 @@ export const updateObject = async (context: Context, request: Ask): Promise<ApiA
       );
       if (why) throw new ShoalError('CONFLICT', `Cannot change X-Object-Manifest of this version: ${why}`);
     }
-    return facts;
+    return { ...facts, metadataIsText: undefined, changedAtMs: nowMs };
   });
   record(context, request, 'object.update', path);
   if (link) return sentOn(request, link);

@@ -8,6 +8,7 @@
 import { createHash } from 'node:crypto';
 import { asShoalError, hasCode, ShoalError } from '../../../proto/error.ts';
 import type { Caller } from '../access/access-list.ts';
+import { judgedObject } from '../access/judged-object.ts';
 import { authorize, type Context, isUnderPolicy, openPlace } from '../context.ts';
 import { linksMax, manifestDepthMax, segmentsMax } from '../limits.ts';
 import { walkObjects } from '../listing/object-listing.ts';
@@ -86,7 +87,7 @@ const lookUp = async (
   if (versionId === undefined) {
     const ahead = context.objects.getAhead(path);
     const { place } = await openPlace(context, 'readObject', path, caller);
-    return { place, row: await ahead(place) };
+    return { place, row: await (judgedObject(caller, place) ?? ahead(place)) };
   }
   return lookUpVersion({ context, caller }, path, versionId);
 };
@@ -110,7 +111,10 @@ const lookUpVersion = async (
     throw new ShoalError('NOT_FOUND', `There is no object ${JSON.stringify(path.object)}.`, {
       details: { headers: { 'X-Object-Version-Id': versionId, 'Content-Type': markerType } },
     });
-  return { place, row: await context.objects.get(place, versionId) };
+  return {
+    place,
+    row: await (judgedObject(caller, place, versionId) ?? context.objects.get(place, versionId)),
+  };
 };
 
 export interface FindOptions {

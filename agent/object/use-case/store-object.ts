@@ -13,6 +13,8 @@ import type { CopyOptions, Upload } from '../objects.ts';
 import type { Place } from '../place.ts';
 import { type AccountRow, accountKey, type ContainerRow } from '../records.ts';
 import type { ManagedWish, Opener, Seal, SealWish } from '../seal.ts';
+import type { Check } from '../write/object-turn.ts';
+import { changedMeanwhile } from '../write/object-versions.ts';
 import type { Ahead } from '../write/read-ahead.ts';
 import { archiveObject } from './archive.ts';
 import { withRoom } from './room.ts';
@@ -107,19 +109,38 @@ export const storeObject = async (
   store: Store,
 ): Promise<ObjectRow> => storeInto(context, await openTarget(context, path, caller), store);
 
+export interface CopySource {
+  readonly place: Place;
+  readonly row: ObjectRow;
+  /** As the request names it. */
+  readonly versionId?: string | undefined;
+}
+
+const isItself = ({ place, versionId }: CopySource, to: Place): boolean =>
+  versionId === undefined && place.id === to.id && place.name === to.name;
+
+/** A copy onto itself is a conditional write: else it would undo an overwrite or a deletion. Its check throws CONTENDED. */
+export const copyCheck = (from: CopySource, to: Place, asked: Check | undefined): Check | undefined => {
+  if (!isItself(from, to)) return asked;
+  return (current) => {
+    asked?.(current);
+    if (current?.upload !== from.row.upload) throw changedMeanwhile(to.name);
+  };
+};
+
 /**
  * Shares the source's chunks and what encrypts them; no byte moves, unless it is to be encrypted, or kept otherwise, where
  * it goes.
  */
 export const copyInto = async (
   context: Context,
-  from: { readonly place: Place; readonly row: ObjectRow; readonly versionId?: string | undefined },
+  from: CopySource,
   target: Target,
   factsOf: (source: ObjectRow) => NewFacts,
-  options: Omit<CopyOptions, 'versionId'> & { readonly wish?: ManagedWish | undefined } = {},
+  options: Omit<CopyOptions, 'judged'> & { readonly wish?: ManagedWish | undefined } = {},
 ): Promise<{ source: ObjectRow; row: ObjectRow }> => {
   const { place, container } = target;
-  const { row, versionId } = from;
+  const { row } = from;
   // Without the customer's key its bytes cannot be written anew.
   const isBytes = !row.large && !row.link && row.seal?.kind !== 'customer';
   const wish = options.wish ?? sealDefault(context, container);
@@ -138,10 +159,20 @@ export const copyInto = async (
     return { source: row, row: stored };
   }
   const { wish: _met, ...rest } = options;
+  // This spares the container the cost of conditional writes.
+  const isInPlace =
+    isItself(from, place) &&
+    place.versions !== 'enabled' &&
+    row.versionId === undefined &&
+    !row.link &&
+    !rest.lock &&
+    rest.storageClass === row.storageClass;
   return withRoom(context, target, row.bytes, async (room) => {
     if (room.bytesMax < row.bytes) throw overQuota();
     await room.take();
     if (container.archive) await archiveObject(context, place, container.archive);
-    return context.objects.copy(from.place, place, factsOf, { ...rest, versionId });
+    if (!isInPlace) return context.objects.copy(from.place, place, factsOf, { ...rest, judged: row });
+    rest.check?.(row);
+    return { source: row, row: await context.objects.copyInPlace(place, row, factsOf(row)) };
   });
 };

@@ -1,72 +1,87 @@
-/** What is said of an object after it was stored, by POST and by S3's settings of one object: kept in rows of their own. */
+/**
+ * What is said of an object after it was stored, by POST and by S3's settings of one object: kept in rows of their own.
+ * A post names its upload. If another host replaces or deletes that upload meanwhile, the post counts as made just before.
+ */
 
 import { latestMs } from '../../runtime/deletion.ts';
-import type { NewFacts, ObjectRow } from '../object-row.ts';
+import { type NewFacts, type ObjectFacts, type ObjectRow, withPost } from '../object-row.ts';
 import type { Place } from '../place.ts';
 import { postKey } from '../records.ts';
+import { findNullVersion } from '../version/null-version.ts';
 import type { ObjectParts, ObjectTurns } from './object-turn.ts';
-import { noObject } from './object-versions.ts';
 
-/** What Swift does not know of, and so must not lose. */
-const s3FactsOf = ({ owner, grants, grantsAreAll, tags }: ObjectRow): Partial<NewFacts> => ({
-  ...{ owner, grants, grantsAreAll },
-  tags: tags ?? {},
+/** The version that a change is for. */
+export interface Meant {
+  /** Absent: the current one. */
+  readonly versionId?: string | undefined;
+  /** The row on which the caller's permission depends. The change goes to this upload, and to no later one. */
+  readonly judged?: ObjectRow | undefined;
+}
+
+const factsOf = (row: ObjectRow): ObjectFacts => ({
+  contentType: row.contentType,
+  kept: row.kept,
+  metadata: row.metadata,
+  metadataIsText: row.metadataIsText,
+  deleteAtSeconds: row.deleteAtSeconds,
+  changedAtMs: row.changedAtMs,
+  owner: row.owner,
+  grants: row.grants,
+  grantsAreAll: row.grantsAreAll,
+  tags: row.tags ?? {},
 });
+
+/** What a copy does not take from its source. */
+const ofWriter = { owner: undefined, grants: undefined, grantsAreAll: undefined, metadataIsText: undefined };
 
 export const openObjectPosts = (
   { runtime, records, containers }: Pick<ObjectParts, 'runtime' | 'records' | 'containers'>,
-  { run, expireLater }: Pick<ObjectTurns, 'run' | 'expireLater'>,
+  { run, tell, expireLater }: Pick<ObjectTurns, 'run' | 'tell' | 'expireLater'>,
   /** Throws NOT_FOUND. */
   get: (place: Place, versionId?: string) => Promise<ObjectRow>,
 ) => {
   const { objects, posts } = records;
-  /** Before a post, so that whoever begins to read after it has ended looks for it. */
-  const expectPosts = async ({ isUnposted, project, container, id }: Place): Promise<void> => {
-    if (isUnposted) await containers.expectPosts(project, container, id);
-  };
 
-  return {
-    /** Replaces metadata and kept headers. Throws NOT_FOUND. */
-    async post(place: Place, factsOf: (old: ObjectRow) => NewFacts | Promise<NewFacts>): Promise<void> {
-      await expectPosts(place);
-      const row = await get(place);
+  /** An upload without a version's id is the current object, or has become the version `null`, or is gone. */
+  const isGone = async ({ id, name }: Place, { upload, versionId }: ObjectRow): Promise<boolean> =>
+    versionId === undefined &&
+    (await objects.get(id, name))?.upload !== upload &&
+    (await findNullVersion(records, id, name))?.row.upload !== upload;
+
+  /** Replaces the facts that `change` returns. Throws NOT_FOUND. */
+  const amend = (
+    { isUnposted, ...place }: Place,
+    { versionId, judged }: Meant,
+    change: (old: ObjectRow) => Partial<ObjectFacts> | Promise<Partial<ObjectFacts>>,
+  ): Promise<ObjectRow> =>
+    run(place, async () => {
+      // Before the post, so that whoever begins to read after it has ended looks for it.
+      if (isUnposted) await containers.expectPosts(place.project, place.container, place.id);
+      const old = judged
+        ? withPost(judged, await posts.get(place.id, postKey(place.name, judged.upload)))
+        : await get(place, versionId);
+      const row = { ...old, ...(await change(old)) };
       const key = postKey(place.name, row.upload);
-      const facts = { ...s3FactsOf(row), ...(await factsOf(row)), changedAtMs: latestMs(runtime.clock) };
-      await expireLater(place, { ...facts, upload: row.upload });
-      await posts.put(place.id, key, { ...facts, upload: row.upload });
-      const now = await objects.get(place.id, place.name);
-      // Replaced meanwhile: the post is void, as if it had come before the new upload.
-      if (now?.upload !== row.upload) await posts.delete(place.id, key);
-    },
+      if (row.deleteAtSeconds !== old.deleteAtSeconds) await expireLater(place, row);
+      await posts.put(place.id, key, { ...factsOf(row), upload: row.upload });
+      if (await isGone(place, row)) await posts.delete(place.id, key);
+      return row;
+    });
 
-    /** Changes what does not count as a change of the object: its time stays. Throws NOT_FOUND. */
-    amend: (
-      place: Place,
-      versionId: string | undefined,
-      change: (old: ObjectRow) => Partial<NewFacts>,
-    ): Promise<ObjectRow> =>
-      run(place, async () => {
-        await expectPosts(place);
-        const row = await get(place, versionId);
-        const { contentType, kept, metadata, deleteAtSeconds, changedAtMs, upload } = row;
-        const changed = change(row);
-        const facts = {
-          contentType,
-          kept,
-          metadata,
-          deleteAtSeconds,
-          changedAtMs,
-          ...s3FactsOf(row),
-          ...changed,
-        };
-        const key = postKey(place.name, upload);
-        await posts.put(place.id, key, { ...facts, upload });
-        // Replaced meanwhile by another host: nothing is left that it could be said of.
-        if (row.versionId === undefined && (await objects.get(place.id, place.name))?.upload !== upload) {
-          await posts.delete(place.id, key);
-          throw noObject(place.name);
-        }
-        return { ...row, ...changed };
-      }),
+  /** A copy onto itself that changes facts alone. The bytes stay where they are, so none can come back. */
+  const copyInPlace = async (place: Place, judged: ObjectRow, facts: NewFacts): Promise<ObjectRow> => {
+    const row = await amend(place, { judged }, () => ({
+      ...ofWriter,
+      ...facts,
+      changedAtMs: latestMs(runtime.clock),
+    }));
+    if (place.rules) {
+      const held = await objects.getForPut(place.id, place.name);
+      if (held.row?.upload === row.upload)
+        await tell(place, { name: 'ObjectCreated:Copy', row }, held.stamp());
+    }
+    return row;
   };
+
+  return { amend, copyInPlace };
 };

@@ -3,7 +3,7 @@
  * takes a version away and nothing comes in its place; S3 shows the newest version that is left.
  */
 
-import { ShoalError } from '../../../proto/error.ts';
+import { hasCode, ShoalError } from '../../../proto/error.ts';
 import { newUuid, type Uuid } from '../../../proto/ids.ts';
 import { earliestMs, latestMs } from '../../runtime/deletion.ts';
 import { removalName } from '../model/event-rule.ts';
@@ -21,10 +21,18 @@ import {
   versionIdOf,
   versionKey,
 } from '../version/versions.ts';
+import type { Meant } from './object-posts.ts';
 import type { Check, ObjectParts, ObjectTurns } from './object-turn.ts';
 
 export const noObject = (name: string): ShoalError =>
   new ShoalError('NOT_FOUND', `There is no object ${JSON.stringify(name)}.`);
+
+export const changedMeanwhile = (name: string): ShoalError =>
+  new ShoalError(
+    'CONTENDED',
+    `${JSON.stringify(name)} was replaced or deleted during the request. Try again`,
+    { details: { isReplaced: true } },
+  );
 
 /** A deletion, as a version. */
 export const markerOf = (upload: Uuid, atMs: number): ObjectRow & { readonly versionId: string } => ({
@@ -91,8 +99,10 @@ export const openObjectVersions = (
 
   const nothing = async (): Promise<[]> => [];
 
-  const shownNext = async (place: Place): Promise<ObjectRow | undefined> => {
-    const newest = await newestOf(place);
+  /** `leaving`: a version that is about to be deleted. */
+  const shownNext = async ({ id, name }: Place, leaving?: Uuid): Promise<ObjectRow | undefined> => {
+    const { entries } = await versions.range(id, { prefix: `${name}\0`, limit: leaving ? 2 : 1 });
+    const newest = entries.find(({ row }) => row.upload !== leaving)?.row;
     return newest?.isMarker ? undefined : newest;
   };
 
@@ -104,16 +114,25 @@ export const openObjectVersions = (
     await replace(place, async ({ row }) => (row?.upload === now?.upload ? shownNext(place) : row), nothing);
   };
 
-  /** Resolves with the version as it was at its end. */
+  /** Resolves with the version as it was at its end. `promotes`: the next one takes its place in the same write. */
   const drop = async (
     place: Place,
     version: ObjectRow,
     current: ObjectRow | undefined,
+    promotes: boolean,
   ): Promise<ObjectRow> => {
     const { upload, versionId } = version;
-    const without = async ({ row }: { readonly row: ObjectRow | undefined }) =>
-      row?.upload === upload ? undefined : row;
-    if (versionId === undefined) return (await replace(place, without, nothing)).before.row ?? version;
+    const without = async ({ row }: { readonly row: ObjectRow | undefined }) => {
+      if (row?.upload !== upload) return row;
+      return promotes && place.versions ? shownNext(place, upload) : undefined;
+    };
+    if (versionId === undefined) {
+      // A decision that names no version would be finished by another host as an overwrite, which keeps what it replaces.
+      const { before } = await (place.isGuarded && place.versions
+        ? replaceVersion(place, without, async () => ({ id: asVersion(version).versionId }))
+        : replace(place, without, nothing));
+      return before.row?.upload === upload ? before.row : version;
+    }
     const key = versionKey(place.name, versionId);
     if (!place.isGuarded) {
       if (current?.upload === upload) await replace(place, without, nothing);
@@ -152,7 +171,7 @@ export const openObjectVersions = (
         const [version, { row: current }] = await Promise.all([lookUp(place, versionId), look(place)]);
         if (!version) throw noObject(place.name);
         await locks.seal(place, version, bypasses);
-        const last = await drop(place, version, current);
+        const last = await drop(place, version, current, promotes);
         if (promotes) await promote(place);
         await release(place, last);
         await dropPosts(place.id, place.name, [version]);
@@ -163,21 +182,22 @@ export const openObjectVersions = (
 
     lockOf: (place: Place, version: ObjectRow): Promise<Lock | undefined> => locks.get(place, version),
 
-    /** Throws NOT_FOUND, and what `change` throws. */
+    /** Throws NOT_FOUND, CONTENDED, and what `change` throws. */
     async changeLock(
       place: Place,
-      versionId: string | undefined,
+      { versionId, judged }: Meant,
       change: (old: Lock, nowMs: number) => Lock,
     ): Promise<ObjectRow> {
-      const version = await (versionId === undefined ? findCurrent(place) : lookUp(place, versionId));
+      const version =
+        judged ?? (await (versionId === undefined ? findCurrent(place) : lookUp(place, versionId)));
       if (!version || version.isMarker) throw noObject(place.name);
-      const id = shownVersionId(version);
-      await locks.change(
-        place,
-        version,
-        change,
-        async () => (await lookUp(place, id))?.upload === version.upload,
-      );
+      const isThere = async (): Promise<boolean> =>
+        (await lookUp(place, shownVersionId(version)))?.upload === version.upload;
+      await locks.change(place, version, change, isThere).catch((cause: unknown) => {
+        if (versionId !== undefined || !hasCode(cause, 'NOT_FOUND')) throw cause;
+        // An older version may be the current one now.
+        throw changedMeanwhile(place.name);
+      });
       return version;
     },
 
