@@ -15,6 +15,7 @@ import { soundParts } from '../sim/program/cluster-host.ts';
 import { logFolder, openDiskService } from '../sim/program/disk-host.ts';
 import { diskProcessesOf } from '../sim/program/disk-processes.ts';
 import { keptOn } from '../sim/stored-chunks.ts';
+import { sleepIn, untilIn } from '../sim/until.ts';
 import { world as openWorld } from '../sim/world.ts';
 
 const block = 4 * KiB;
@@ -63,20 +64,9 @@ const openScene = async (world, { hosts: count = 3, chunks = {}, ...settings }) 
   await joinAll(cluster, ids);
   const power = watchPower(cluster);
 
-  const sleep = (ms) =>
-    new Promise((resolve) =>
-      world.after(ms, () => {
-        world.wake();
-        resolve();
-      }),
-    );
-  const until = async (what, look, everyMs = 50) => {
-    for (const endMs = world.nowMs() + 2 * minuteMs; world.nowMs() < endMs; await sleep(everyMs)) {
-      const found = await look();
-      if (found) return found;
-    }
-    throw new Error(`Waited in vain until ${what}`);
-  };
+  const sleep = (ms) => sleepIn(world, ms);
+  const until = (what, look, everyMs = 50) =>
+    untilIn(world, `Waited in vain until ${what}`, look, { withinMs: 2 * minuteMs, everyMs });
   const hostOf = (node) => ({
     id: node.id,
     get disks() {

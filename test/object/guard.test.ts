@@ -7,7 +7,7 @@ import { openGuard } from '../../agent/object/write/guard.ts';
 import { markerOf } from '../../agent/object/write/object-versions.ts';
 import { newUuid } from '../../proto/ids.ts';
 import { hourMs } from '../../proto/units.ts';
-import { until } from '../table/cluster.ts';
+import { until } from '../until.ts';
 import { cluster } from './cluster.ts';
 
 const rowOf = (): ObjectRow => {

@@ -4,7 +4,8 @@ import { mapLimit } from '../../agent/base/map-limit.ts';
 import { sub } from '../../agent/store/namespace.ts';
 import { listGroups } from '../../agent/table/storage/row-store.ts';
 import { fakeContent } from '../fake/content.ts';
-import { type Cluster, until } from '../table/cluster.ts';
+import type { Cluster } from '../table/cluster.ts';
+import { until } from '../until.ts';
 import { cluster } from './cluster.ts';
 import { type Served, serveObjects } from './serve.ts';
 

@@ -14,7 +14,8 @@ import {
 } from '../../agent/table/storage/row-acceptor.ts';
 import { readRow } from '../../agent/table/storage/row-store.ts';
 import { steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
-import { type Cluster, cluster, hostId, type TestHost, until } from './cluster.ts';
+import { until } from '../until.ts';
+import { type Cluster, cluster, hostId, type TestHost } from './cluster.ts';
 
 useVirtualTime(test);
 

@@ -7,7 +7,8 @@ import type { HostId } from '../../proto/ids.ts';
 import { hourMs } from '../../proto/units.ts';
 import { jumpClock } from '../fake/clock-jump.ts';
 import { steadyClock, steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
-import { cluster, until } from './cluster.ts';
+import { until } from '../until.ts';
+import { cluster } from './cluster.ts';
 
 useVirtualTime(test);
 

@@ -14,7 +14,7 @@ import type { CollectSettings } from '../../agent/table/gc/collector.ts';
 import { type OpenTables, openTables } from '../../agent/table/tables.ts';
 import type { HostId } from '../../proto/ids.ts';
 import { steadyClock, steadyTimers } from '../fake/steady-time.ts';
-import { until as untilSo } from '../until.ts';
+import { until } from '../until.ts';
 import {
   type Layouts,
   layouts,
@@ -155,7 +155,3 @@ export const cluster = async (t: ExecutionContext, options: ClusterOptions = {})
   t.teardown(self.stop);
   return self;
 };
-
-/** Waits for a state, which its own text names. */
-export const until = (state: () => boolean | Promise<boolean>): Promise<boolean> =>
-  untilSo(String(state), state);

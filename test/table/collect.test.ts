@@ -5,7 +5,8 @@ import { oldestTombstone } from '../../agent/table/owner/tombstones.ts';
 import { encodeSortKey, placeFinder } from '../../agent/table/storage/keys.ts';
 import { readRow } from '../../agent/table/storage/row-store.ts';
 import { steadyClock, steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
-import { type Cluster, cluster, hostId, type TestHost, until } from './cluster.ts';
+import { until } from '../until.ts';
+import { type Cluster, cluster, hostId, type TestHost } from './cluster.ts';
 
 useVirtualTime(test);
 

@@ -3,7 +3,8 @@ import type { Static } from 'typebox';
 import { alongMax } from '../../proto/message/row.ts';
 import type { BatchAnswer } from '../../proto/message/table.ts';
 import { useVirtualTime } from '../fake/steady-time.ts';
-import { cluster, hostId, until } from './cluster.ts';
+import { until } from '../until.ts';
+import { cluster, hostId } from './cluster.ts';
 
 useVirtualTime(test);
 

@@ -11,7 +11,8 @@ import { rowRing } from '../../agent/table/storage/row-ring.ts';
 import { useVirtualTime } from '../fake/steady-time.ts';
 import { fakeTables } from '../fake/tables.ts';
 import { unburied, unsplit, untrueTrees } from '../sim/check/cluster.ts';
-import { cluster, hostId, until } from './cluster.ts';
+import { until } from '../until.ts';
+import { cluster, hostId } from './cluster.ts';
 import { layouts, testRing } from './network.ts';
 
 useVirtualTime(test);

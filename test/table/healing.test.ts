@@ -5,7 +5,8 @@ import { digest, encodeSortKey, placeFinder, rowName } from '../../agent/table/s
 import { leafOf, rootOf } from '../../agent/table/storage/tree.ts';
 import { ShoalError } from '../../proto/error.ts';
 import { steadyClock, steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
-import { type Cluster, cluster, until } from './cluster.ts';
+import { until } from '../until.ts';
+import { type Cluster, cluster } from './cluster.ts';
 
 useVirtualTime(test);
 

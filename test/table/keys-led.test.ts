@@ -5,7 +5,8 @@ import { indexedKeysMax, keyIndexRescanMs, unindexedGroupsMax } from '../../agen
 import { openKeyIndex } from '../../agent/table/rows/key-index.ts';
 import { placeFinder } from '../../agent/table/storage/keys.ts';
 import { useVirtualTime } from '../fake/steady-time.ts';
-import { cluster, until } from './cluster.ts';
+import { until } from '../until.ts';
+import { cluster } from './cluster.ts';
 
 useVirtualTime(test);
 

@@ -1,7 +1,8 @@
 import test from 'ava';
 import { ShoalError } from '../../proto/error.ts';
 import { steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
-import { cluster, hostId, until } from './cluster.ts';
+import { until } from '../until.ts';
+import { cluster, hostId } from './cluster.ts';
 import { layouts, testRing } from './network.ts';
 
 useVirtualTime(test);

@@ -2,7 +2,8 @@
 import test from 'ava';
 import type { NamedRow } from '../../proto/message/row.ts';
 import { steadyClock, steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
-import { cluster, hostId, until } from './cluster.ts';
+import { until } from '../until.ts';
+import { cluster, hostId } from './cluster.ts';
 
 useVirtualTime(test);
 

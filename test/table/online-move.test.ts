@@ -10,7 +10,8 @@ import { listGroups } from '../../agent/table/storage/row-store.ts';
 import { openTransactions } from '../../agent/table/transaction/open-store.ts';
 import { risingFormats } from '../fake/formats.ts';
 import { steadyClock, steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
-import { cluster, until } from './cluster.ts';
+import { until } from '../until.ts';
+import { cluster } from './cluster.ts';
 
 useVirtualTime(test);
 

@@ -2,7 +2,8 @@ import test, { type ExecutionContext } from 'ava';
 import { mapLimit } from '../../agent/base/map-limit.ts';
 import type { Syncer } from '../../agent/ring/port.ts';
 import { useVirtualTime } from '../fake/steady-time.ts';
-import { type Cluster, cluster, hostId, until } from './cluster.ts';
+import { until } from '../until.ts';
+import { type Cluster, cluster, hostId } from './cluster.ts';
 
 useVirtualTime(test);
 

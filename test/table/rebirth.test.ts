@@ -4,7 +4,8 @@ import { markerKey } from '../../agent/table/storage/keys.ts';
 import { listGroups } from '../../agent/table/storage/row-store.ts';
 import type { HostId } from '../../proto/ids.ts';
 import { steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
-import { cluster, hostId, type TestHost, until } from './cluster.ts';
+import { until } from '../until.ts';
+import { cluster, hostId, type TestHost } from './cluster.ts';
 
 useVirtualTime(test);
 

@@ -1,6 +1,7 @@
 import test from 'ava';
 import { steadyClock, steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
-import { type Cluster, cluster, until } from './cluster.ts';
+import { until } from '../until.ts';
+import { type Cluster, cluster } from './cluster.ts';
 import { isShoalError } from './weather.ts';
 
 useVirtualTime(test);

@@ -9,8 +9,9 @@ import { dropRows, listGroups } from '../../agent/table/storage/row-store.ts';
 import { KiB } from '../../proto/units.ts';
 import { risingFormats } from '../fake/formats.ts';
 import { useVirtualTime } from '../fake/steady-time.ts';
+import { until } from '../until.ts';
 import { bodiesIn } from './bodies.ts';
-import { cluster, until } from './cluster.ts';
+import { cluster } from './cluster.ts';
 
 useVirtualTime(test);
 

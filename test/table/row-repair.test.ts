@@ -6,7 +6,8 @@ import { openRowRepair } from '../../agent/table/recovery/row-repair.ts';
 import { rowsPrefix } from '../../agent/table/storage/keys.ts';
 import type { HostId } from '../../proto/ids.ts';
 import { steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
-import { cluster, type TestHost, until } from './cluster.ts';
+import { until } from '../until.ts';
+import { cluster, type TestHost } from './cluster.ts';
 
 useVirtualTime(test);
 

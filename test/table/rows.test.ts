@@ -2,7 +2,8 @@ import test from 'ava';
 import { ShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
 import { steadyClock, steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
-import { cluster, until } from './cluster.ts';
+import { until } from '../until.ts';
+import { cluster } from './cluster.ts';
 
 useVirtualTime(test);
 

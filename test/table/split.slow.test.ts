@@ -4,7 +4,8 @@ import { mapLimit } from '../../agent/base/map-limit.ts';
 import { sub } from '../../agent/store/namespace.ts';
 import { copyPageRows } from '../../agent/table/limits.ts';
 import { listGroups } from '../../agent/table/storage/row-store.ts';
-import { cluster, until } from './cluster.ts';
+import { until } from '../until.ts';
+import { cluster } from './cluster.ts';
 import { names, open, type Thing } from './split-rig.ts';
 
 test('split: a range that is written faster than it is copied closes when the rush is over', async (t) => {

@@ -5,7 +5,7 @@ import { sub } from '../../agent/store/namespace.ts';
 import type { TableRange } from '../../agent/table/port.ts';
 import { walkRows } from '../../agent/table/rows/walk-rows.ts';
 import { steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
-import { until } from './cluster.ts';
+import { until } from '../until.ts';
 import { names, open, type Thing } from './split-rig.ts';
 
 useVirtualTime(test);

@@ -7,7 +7,8 @@ import { listRanges, openRangeIndex } from '../../agent/table/owner/range-index.
 import { encodeSortKey, placeFinder, rowKey } from '../../agent/table/storage/keys.ts';
 import { dropRows, readRow, writeRow } from '../../agent/table/storage/row-store.ts';
 import { steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
-import { cluster, hostId, until } from './cluster.ts';
+import { until } from '../until.ts';
+import { cluster, hostId } from './cluster.ts';
 import { layouts, testRing } from './network.ts';
 
 useVirtualTime(test);

@@ -3,7 +3,7 @@ import { turnHeldMsMin, turnWaitersMax } from '../../agent/table/limits.ts';
 import { heldTurns } from '../../agent/table/registers/turns.ts';
 import type { HostId } from '../../proto/ids.ts';
 import { steadyClock, steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
-import { until } from './cluster.ts';
+import { until } from '../until.ts';
 
 useVirtualTime(test);
 

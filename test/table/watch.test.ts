@@ -3,7 +3,8 @@ import test from 'ava';
 import { sub } from '../../agent/store/namespace.ts';
 import { listGroups } from '../../agent/table/storage/row-store.ts';
 import { useVirtualTime } from '../fake/steady-time.ts';
-import { cluster, until } from './cluster.ts';
+import { until } from '../until.ts';
+import { cluster } from './cluster.ts';
 
 useVirtualTime(test);
 

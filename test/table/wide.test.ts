@@ -5,7 +5,8 @@ import { listGroups } from '../../agent/table/storage/row-store.ts';
 import { ShoalError } from '../../proto/error.ts';
 import { risingFormats } from '../fake/formats.ts';
 import { useVirtualTime } from '../fake/steady-time.ts';
-import { cluster, hostId, until } from './cluster.ts';
+import { until } from '../until.ts';
+import { cluster, hostId } from './cluster.ts';
 
 useVirtualTime(test);
 

@@ -9,7 +9,7 @@ import { ShoalError } from '../../../proto/error.ts';
 import { finding, hostSubject } from '../../../proto/finding.ts';
 import { fakeRuntime } from '../../fake/http.ts';
 import { steadyClock, steadyTimers, useVirtualTime } from '../../fake/steady-time.ts';
-import { until as untilWithin } from '../../until.ts';
+import { until } from '../../until.ts';
 import { startMailServer, startReceiver } from './receivers.ts';
 
 useVirtualTime(test);
@@ -18,7 +18,7 @@ useVirtualTime(test);
 const quiet = () => steadyTimers.sleep(150_000);
 
 /** Some alerts are due only after many minutes. */
-const until = (what, look) => untilWithin(what, () => look() || steadyTimers.sleep(1_000), 3_600_000);
+const slowly = { withinMs: 3_600_000, everyMs: 1_000 };
 
 const startHosts = async (t, ids, alerts) => {
   const root = await mkdtemp(join(tmpdir(), 'shoal-alerts-'));
@@ -96,7 +96,12 @@ const hooked = async (t, ids) => {
     hook.alerts.flatMap(({ seenBy, changes }) =>
       changes.map(({ state, code, subject }) => `${seenBy}: ${state} ${subject.name ?? code}`),
     );
-  return { hook, world, told, hears: (count) => until(`${count} changes`, () => told().length >= count) };
+  return {
+    hook,
+    world,
+    told,
+    hears: (count) => until(`${count} changes`, slowly, () => told().length >= count),
+  };
 };
 const filling = finding('STORAGE_FILLING', '19% left');
 
@@ -152,10 +157,10 @@ test.serial('alerts: a host that takes over does not repeat the alert that is be
     for (const socket of sockets) socket.ref();
   };
   await world.stop('a');
-  await until('the attempt', () => hook.requests.length > 0);
+  await until('the attempt', slowly, () => hook.requests.length > 0);
   world.askedBy.clear();
   await world.start('a');
-  await until('the takeover', () => world.askedBy.has('a'));
+  await until('the takeover', slowly, () => world.askedBy.has('a'));
   await quiet();
   answer.resolve();
   await hears(2);
@@ -189,12 +194,12 @@ test.serial(
       webhooks: [{ name: 'chat', url: hook.url }],
     });
     world.findings = [filling];
-    await until('the mail and a retry', () => smtp.mails.length === 1 && hook.requests.length > 1);
+    await until('the mail and a retry', slowly, () => smtp.mails.length === 1 && hook.requests.length > 1);
     t.is(world.hosts.get('a').findings()[0].text, 'Cannot send 1 alert to the destination chat: status 503');
     await world.stop('a');
     hook.status = 200;
     await world.start('a');
-    await until('the webhook', () => hook.alerts.length > 0);
+    await until('the webhook', slowly, () => hook.alerts.length > 0);
     await quiet();
     t.deepEqual([hook.alerts.length, smtp.mails.length, world.hosts.get('a').findings()], [1, 1, []]);
     t.is(new Set(hook.requests.map(({ body }) => body)).size, 1);
@@ -208,7 +213,7 @@ test.serial('alerts: no host asks a webhook during the pause that it has asked f
   const { world, hook, hears } = await hooked(t, 'abc');
   Object.assign(hook, { status: 429, headers: { 'retry-after': '600' } });
   world.findings = [filling];
-  await until('an attempt', () => undelivered(world).length > 0);
+  await until('an attempt', slowly, () => undelivered(world).length > 0);
   hook.status = 200;
   await steadyTimers.sleep(590_000);
   t.is(hook.requests.length, 1);
@@ -219,7 +224,7 @@ test.serial('alerts: a refusal is a finding for as long as it lasts, also after 
   const { world, hook, told } = await hooked(t, 'a');
   hook.status = 400;
   world.findings = [filling];
-  await until('a refusal', () => undelivered(world).length > 0);
+  await until('a refusal', slowly, () => undelivered(world).length > 0);
   await world.stop('a');
   await world.start('a');
   await quiet();
@@ -228,7 +233,7 @@ test.serial('alerts: a refusal is a finding for as long as it lasts, also after 
     [['The destination chat refused the last alert: status 400'], 2],
   );
   hook.status = 200;
-  await until('its end', () => undelivered(world).length === 0);
+  await until('its end', slowly, () => undelivered(world).length === 0);
   t.deepEqual(told(), ['a: firing STORAGE_FILLING']);
 });
 
@@ -240,12 +245,12 @@ test.serial(
       hook.status = /"state":"firing"/.test(hook.requests.at(-1).body) ? 413 : 200;
     };
     world.findings = [filling];
-    await until('a refusal', () => undelivered(world).length > 0);
+    await until('a refusal', slowly, () => undelivered(world).length > 0);
     world.findings = [];
     await quiet();
     t.deepEqual([told(), undelivered(world)], [['a: resolved STORAGE_FILLING'], []]);
     world.findings = [finding('CLOCK_WRONG', 'It is late')];
-    await until('a refusal', () => undelivered(world).length > 0);
+    await until('a refusal', slowly, () => undelivered(world).length > 0);
     await world.hosts.get('a').test(new AbortController().signal);
     await quiet();
     t.deepEqual(undelivered(world), []);
@@ -261,10 +266,10 @@ test.serial('alerts: a mail is repeated only for the recipient that was refused'
     mail: { ...smtp.settings, to: ['b@example.org', 'c@example.org'] },
   });
   world.findings = [filling];
-  await until('a refusal', () => undelivered(world).length > 0);
+  await until('a refusal', slowly, () => undelivered(world).length > 0);
   await steadyTimers.sleep(5_400_000);
   t.regex(undelivered(world)[0], /refused the last alert/);
-  await until('its end', () => undelivered(world).length === 0);
+  await until('its end', slowly, () => undelivered(world).length === 0);
   t.deepEqual(
     smtp.mails.map(({ to }) => to),
     [['b@example.org'], ['c@example.org']],
@@ -290,11 +295,11 @@ test.serial('alerts: failovers are summarised, and each failed backup is an aler
   for (let n = 0; n < 30; n++)
     follow({ action: 'server.failover', target: `s${n}`, outcome: 'accepted', detail: { name: 'web' } });
   follow({ action: 'server.create', target: 's', outcome: 'failed' });
-  await until('the failovers', () => hook.alerts.length === 1);
+  await until('the failovers', slowly, () => hook.alerts.length === 1);
   t.deepEqual(hook.alerts[0].omitted, [{ code: 'SERVER_FAILOVER', state: 'event', count: 10 }]);
   for (const count of [2, 3]) {
     follow({ action: 'backup.run', target: 'offsite', outcome: 'failed', detail: { error: 'it is full' } });
-    await until('the backup', () => hook.alerts.length === count);
+    await until('the backup', slowly, () => hook.alerts.length === count);
     world.findings = [{ ...filling, code: 'BACKUP_FAILED', subject: { type: 'target', id: 'offsite' } }];
   }
   await quiet();
@@ -315,9 +320,9 @@ test.serial(
       ...filling,
       subject: { type: 'host', id: `h${n}` },
     }));
-    await until('the problems', () => hook.alerts.length === 1);
+    await until('the problems', slowly, () => hook.alerts.length === 1);
     world.findings = [];
-    await until('their end', () => hook.alerts.length === 2);
+    await until('their end', slowly, () => hook.alerts.length === 2);
     const [begun, ended] = hook.alerts;
     const labelsOf = (alerts) => alerts.map(({ labels }) => JSON.stringify(labels)).sort();
     t.is(begun.length, 25);

@@ -8,6 +8,7 @@ import { fakeRuntime } from '../../fake/http.ts';
 import { steadyTimers } from '../../fake/steady-time.ts';
 import { fakeTables } from '../../fake/tables.ts';
 import { layouts, testRing } from '../../table/network.ts';
+import { until } from '../../until.ts';
 
 export const [old, next] = ['1.9.0', '1.10.0'];
 const { sleep, after } = steadyTimers;
@@ -163,14 +164,11 @@ export const openRig = (t, size = 3) => {
     call: async (name, host = hosts.find(({ agent }) => agent)) =>
       (await host.agent.routes.get(name)({ body: { path }, record() {} })).body.rollout,
     /** Waits until the rollout passes the check, and returns it. */
-    async until(check, seconds = 900) {
-      for (let waited = 0; ; waited++) {
+    until: (check, seconds = 900) =>
+      until('the rollout passes the check', { withinMs: seconds * 1_000, everyMs: 1_000 }, async (saw) => {
         const rollout = await rig.call('showRollout');
-        if (check(rollout)) return rollout;
-        if (waited === seconds) throw new Error(`Still ${JSON.stringify(rollout)}`);
-        await sleep(1_000);
-      }
-    },
+        return check(rollout) ? rollout : saw(JSON.stringify(rollout));
+      }),
     /** Also lets the job end. */
     async reach(wanted, seconds) {
       const rollout = await rig.until(({ state }) => state === wanted, seconds);

@@ -45,19 +45,14 @@ const names = async ({ call }: Pick<ServedS3, 'call'>): Promise<string[]> =>
   texts((await call('GET', '/logs?list-type=2')).xml, 'Key');
 
 /** All lines that were delivered, once `isWhole` finds what it waits for. */
-const linesOnce = async (
-  served: Pick<ServedS3, 'call'>,
-  isWhole: (lines: readonly string[]) => boolean,
-): Promise<string[]> => {
-  for (;;) {
+const linesOnce = (served: Pick<ServedS3, 'call'>, isWhole: (lines: readonly string[]) => boolean) =>
+  until('the logs are whole', async () => {
     const bodies = await Promise.all(
       (await names(served)).map(async (name) => (await served.call('GET', `/logs/${name}`)).text),
     );
     const lines = bodies.join('').split('\n').filter(Boolean);
-    if (isWhole(lines)) return lines;
-    await sleep(20);
-  }
-};
+    return isWhole(lines) && lines;
+  });
 
 /** Operation, key and status of each. */
 const told = (lines: readonly string[]): string[] =>

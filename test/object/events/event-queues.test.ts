@@ -17,7 +17,13 @@ const open = async (t) => {
   await s3.call('PUT', '/reef', { headers: { 'x-amz-acl': 'public-read-write' } });
   const notify = (skip: string, body = rules(['s3:ObjectCreated:*', 's3:ObjectRemoved:*'])) =>
     s3.call('PUT', '/reef?notification', { body, headers: { 'x-amz-skip-destination-validation': skip } });
-  return { ...s3, hook, clock, notify, next: () => until('an event', () => hook.received.shift()?.event) };
+  return {
+    ...s3,
+    hook,
+    clock,
+    notify,
+    next: () => until('an event', 20_000, () => hook.received.shift()?.event),
+  };
 };
 
 test('events have the structure of Amazon’s', async (t) => {
@@ -102,7 +108,7 @@ test('a queue outlives its rules or its bucket by a day, and stays while a rule 
 test('an event that is refused, or a day old, is dropped and stands in the journal', async (t) => {
   const { call, notify, hook, journal, clock } = await open(t);
   const dropped = (at: number) =>
-    until('a drop', () => journal.events.filter(({ action }) => action === 'event.drop')[at]);
+    until('a drop', 20_000, () => journal.events.filter(({ action }) => action === 'event.drop')[at]);
   hook.answers(() => 400);
   await notify('false');
   t.like(await dropped(0), {

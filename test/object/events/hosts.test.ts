@@ -7,9 +7,10 @@ import { eventQueueGroup } from '../../../agent/object/model/event-row.ts';
 import type { Rows, Tables } from '../../../agent/table/port.ts';
 import { dayMs } from '../../../proto/units.ts';
 import { fakeContent } from '../../fake/content.ts';
+import { until } from '../../until.ts';
 import { cluster } from '../cluster.ts';
 import { serveS3 } from '../s3/serve.ts';
-import { receiver, rules, until } from './receiver.ts';
+import { receiver, rules } from './receiver.ts';
 
 const both = ['s3:ObjectCreated:*', 's3:ObjectRemoved:*'];
 
@@ -34,7 +35,7 @@ const threeHosts = async (
   if (!mute || !first || !second) throw new Error('there are three hosts');
   await first.call('PUT', '/reef');
   await first.call('PUT', '/reef?notification', { body: rules(both) });
-  await until('the test', () => hook.received.length === 1);
+  await until('the test', 20_000, () => hook.received.length === 1);
   return { made, hook, mute, first, second };
 };
 
@@ -47,7 +48,7 @@ test('a host that dies after its answer leaves its events to the others', async 
   if (dead) await made.kill(dead, { noticed: true });
   t.is(hook.told().length, 0);
   await second.objects.delivery.look();
-  await until('all events', () => hook.told().length === 6);
+  await until('all events', 20_000, () => hook.told().length === 6);
   t.is(new Set(hook.told()).size, 6);
 });
 
@@ -62,7 +63,7 @@ test('a host that dies while it delivers is followed by the next once its time i
   hook.answers(() => undefined);
   const asked = hook.asked();
   await first.call('PUT', '/reef/a', { body: 'x' });
-  await until('the attempt', () => hook.asked() === asked + 1);
+  await until('the attempt', 20_000, () => hook.asked() === asked + 1);
   const [, dying] = made.hosts;
   if (dying) await made.kill(dying, { noticed: true });
   await second.objects.delivery.look();
@@ -70,7 +71,7 @@ test('a host that dies while it delivers is followed by the next once its time i
   aheadMs = 60_000;
   hook.answers(() => 200);
   await second.objects.delivery.look();
-  await until('the event', () => hook.told().length === 1);
+  await until('the event', 20_000, () => hook.told().length === 1);
 });
 
 test('no host delivers during the pause that the receiver has asked for', async (t) => {
@@ -80,7 +81,7 @@ test('no host delivers during the pause that the receiver has asked for', async 
   hook.answers(() => 429);
   const asked = hook.asked();
   await first.call('PUT', '/reef/a', { body: 'x' });
-  await until('the pause', async () => {
+  await until('the pause', 20_000, async () => {
     const [{ row }] = (await eventQueues.range(eventQueueGroup, { limit: 1 })).entries;
     return row.untilMs > Date.now() + 500_000;
   });
@@ -91,7 +92,7 @@ test('no host delivers during the pause that the receiver has asked for', async 
   t.is(hook.asked(), asked + 1);
   aheadMs = 601_000;
   await second.objects.delivery.look();
-  await until('the event', () => hook.told().length === 1);
+  await until('the event', 20_000, () => hook.told().length === 1);
 });
 
 test('an object and a queue that were last used while all clocks ran ahead work when they are right', async (t) => {
@@ -109,7 +110,7 @@ test('an object and a queue that were last used while all clocks ran ahead work 
   for (const host of made.hosts) host.skewMs = 0;
   t.is((await mute.call('PUT', '/reef/a', { body: 'y' })).status, 200);
   await second.objects.delivery.look();
-  await until('the queue is empty', async () => (await events.tally(queue)).rows === 0);
+  await until('the queue is empty', 20_000, async () => (await events.tally(queue)).rows === 0);
   t.is(hook.told().length, 2);
 });
 
@@ -120,7 +121,7 @@ test('two hosts that write into one bucket deliver each event', async (t) => {
       (number % 2 === 0 ? first : second).call('PUT', `/reef/${number}`, { body: 'x' }),
     ),
   );
-  await until('all events', () => new Set(hook.told()).size === 40);
+  await until('all events', 20_000, () => new Set(hook.told()).size === 40);
   t.is(hook.told().length, 40);
 });
 
@@ -139,12 +140,12 @@ test('a full queue takes no more, and says so; uploads go on', async (t) => {
   const { mute, hook, second } = await threeHosts(t, full);
   isFull = true;
   await mute.call('PUT', '/reef/a', { body: 'x' });
-  await until('it is known', async () => {
+  await until('it is known', 20_000, async () => {
     t.is((await mute.call('PUT', '/reef/b', { body: 'x' })).status, 200);
     return mute.journal.events.some(({ action }) => action === 'event.drop');
   });
   isFull = false;
   const before = hook.told().length;
   await second.objects.delivery.look();
-  await until('the first', () => hook.told().length > before);
+  await until('the first', 20_000, () => hook.told().length > before);
 });

@@ -1,8 +1,9 @@
 /** Bucket notifications from both doors to a real webhook. */
 import { createHash } from 'node:crypto';
 import test, { type ExecutionContext } from 'ava';
+import { until } from '../../until.ts';
 import { serveS3, text, texts } from '../s3/serve.ts';
-import { receiver, rules, until } from './receiver.ts';
+import { receiver, rules } from './receiver.ts';
 
 const both = ['s3:ObjectCreated:*', 's3:ObjectRemoved:*'];
 const md5 = (body: string): string => createHash('md5').update(body).digest('hex');
@@ -50,7 +51,7 @@ test('rules are told as they were put; what shoal cannot do is refused and chang
 test('a destination is tested, then told of each change of both doors, as S3 tells it', async (t) => {
   const { call, hook, notify, swift } = await open(t);
   await notify(rules(both));
-  await until('the test', () => hook.received.length === 1);
+  await until('the test', 20_000, () => hook.received.length === 1);
   t.is(hook.received[0]?.event.Event, 's3:TestEvent');
   t.is(hook.received[0]?.authorization, 'Bearer coral');
   await call('PUT', '/reef/a%20b%2Bü/c', { body: 'coral' });
@@ -65,7 +66,7 @@ test('a destination is tested, then told of each change of both doors, as S3 tel
   await call('POST', `/reef/parts?uploadId=${upload}`, {
     body: `<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>${md5('part')}</ETag></Part></CompleteMultipartUpload>`,
   });
-  await until('all events', () => hook.told().length === 6);
+  await until('all events', 20_000, () => hook.told().length === 6);
   t.deepEqual(hook.told().sort(), [
     'ObjectCreated:CompleteMultipartUpload parts',
     'ObjectCreated:Copy copy',
@@ -106,7 +107,7 @@ test('only what a rule asks for is told, to whom it names', async (t) => {
     await call('PUT', `/reef/${key}`, { body: 'x' });
     await call('DELETE', `/reef/${key}`);
   }
-  await until('all events', () => hook.told().length === 6);
+  await until('all events', 20_000, () => hook.told().length === 6);
   const at = (path: string): string[] =>
     hook.received
       .filter((one) => one.path === path)
@@ -124,7 +125,7 @@ test('where versions are kept a deletion is a marker, and each event names its v
   const version = (await call('PUT', '/reef/a', { body: 'x' })).headers.get('x-amz-version-id');
   const marker = (await call('DELETE', '/reef/a')).headers.get('x-amz-version-id');
   await call('DELETE', `/reef/a?versionId=${version}`);
-  await until('all events', () => hook.told().length === 3);
+  await until('all events', 20_000, () => hook.told().length === 3);
   const all = hook.received.flatMap(({ event }) => event.Records ?? []);
   t.deepEqual(
     all.map(({ eventName, s3 }) => [eventName, s3.object.versionId]),
@@ -145,29 +146,29 @@ test('what expires is told as S3’s lifecycle tells it', async (t) => {
   await notify(rules(['s3:LifecycleExpiration:*']));
   const headers = { 'x-auth-token': 'member:p1', 'x-delete-after': '1' };
   await fetch(`${swift}/reef/soon`, { method: 'PUT', headers, body: 'x' });
-  await until('it is gone', async () => (await call('HEAD', '/reef/soon')).status === 404);
+  await until('it is gone', 20_000, async () => (await call('HEAD', '/reef/soon')).status === 404);
   const { removeExpired } = await import('../../../agent/object/lifecycle/expirer.ts');
   await removeExpired(objects, new AbortController().signal);
-  await until('the event', () => hook.told().length === 1);
+  await until('the event', 20_000, () => hook.told().length === 1);
   t.deepEqual(hook.told(), ['LifecycleExpiration:Delete soon']);
 });
 
 test('a receiver that is down for a while misses nothing, and an upload does not wait for it', async (t) => {
   const { call, hook, notify } = await open(t);
   await notify(rules(both));
-  await until('the test', () => hook.received.length === 1);
+  await until('the test', 20_000, () => hook.received.length === 1);
   await hook.down();
   for (let number = 0; number < 20; number++) await call('PUT', `/reef/${number}`, { body: 'x' });
   t.is(hook.told().length, 0);
   await hook.up();
-  await until('all events', () => hook.told().length >= 20);
+  await until('all events', 20_000, () => hook.told().length >= 20);
   t.is(new Set(hook.told()).size, 20);
 });
 
 test('events of one object are sent one after the other, failures repeated, refusals given up', async (t) => {
   const { call, hook, notify, journal } = await open(t);
   await notify(rules(both));
-  await until('the test', () => hook.received.length === 1);
+  await until('the test', 20_000, () => hook.received.length === 1);
   let failures = 2;
   let together = 0;
   hook.answers(async ({ event }) => {
@@ -181,36 +182,36 @@ test('events of one object are sent one after the other, failures repeated, refu
   });
   for (let turn = 0; turn < 10; turn++) await call('PUT', '/reef/a', { body: String(turn) });
   await call('PUT', '/reef/bad', { body: 'x' });
-  await until('all events', () => hook.told().length === 10);
+  await until('all events', 20_000, () => hook.told().length === 10);
   const sequencers = hook.received
     .flatMap(({ event }) => event.Records ?? [])
     .map(({ s3 }) => s3.object.sequencer);
   t.deepEqual(sequencers, sequencers.toSorted());
-  await until('it is given up', () => journal.events.some(({ action }) => action === 'event.drop'));
+  await until('it is given up', 20_000, () => journal.events.some(({ action }) => action === 'event.drop'));
 });
 
 test('nobody is led elsewhere: a redirect counts as a failure', async (t) => {
   const { call, hook, notify } = await open(t);
   await notify(rules(both));
-  await until('the test', () => hook.received.length === 1);
+  await until('the test', 20_000, () => hook.received.length === 1);
   hook.answers(() => 307);
   await call('PUT', '/reef/a', { body: 'x' });
   const before = hook.asked();
-  await until('two attempts', () => hook.asked() >= before + 2);
+  await until('two attempts', 20_000, () => hook.asked() >= before + 2);
   hook.answers(() => 200);
-  await until('it comes', () => hook.told().length === 1);
+  await until('it comes', 20_000, () => hook.told().length === 1);
   t.true(hook.received.every(({ path }) => path === '/hook'));
 });
 
 test('once its rules are gone a bucket tells nobody, and what it had to tell is told', async (t) => {
   const { call, hook, notify } = await open(t);
   await notify(rules(both));
-  await until('the test', () => hook.received.length === 1);
+  await until('the test', 20_000, () => hook.received.length === 1);
   hook.answers(() => 503);
   await call('PUT', '/reef/a', { body: 'x' });
   await notify('<NotificationConfiguration/>');
   await call('PUT', '/reef/b', { body: 'x' });
   hook.answers(() => 200);
-  await until('the first', () => hook.told().length === 1);
+  await until('the first', 20_000, () => hook.told().length === 1);
   t.deepEqual(hook.told(), ['ObjectCreated:Put a']);
 });

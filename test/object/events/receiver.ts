@@ -1,7 +1,6 @@
 /** A real webhook: it keeps what came, and answers as the test says. */
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { ExecutionContext } from 'ava';
 
 export interface Received {
@@ -77,13 +76,6 @@ export const receiver = async (t: ExecutionContext) => {
 };
 
 export type Receiver = Awaited<ReturnType<typeof receiver>>;
-
-export const until = async (what: string, holds: () => boolean | Promise<boolean>): Promise<void> => {
-  for (const start = Date.now(); !(await holds()); ) {
-    if (Date.now() - start > 20_000) throw new Error(`${what}: not within 20 s`);
-    await sleep(20);
-  }
-};
 
 export const rules = (
   events: readonly string[],

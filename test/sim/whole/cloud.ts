@@ -3,6 +3,7 @@
 import { minuteMs, secondMs } from '../../../proto/units.ts';
 import { fairWeather, network } from '../network.ts';
 import type { Outcome } from '../scenario.ts';
+import { sleepIn, untilIn } from '../until.ts';
 import type { World } from '../world.ts';
 import { newDirectory } from './directory.ts';
 import { takeProcess } from './process.ts';
@@ -49,28 +50,13 @@ const newCloud = (world: World) => {
     faultsChangedMs: 0,
     operations: 0,
 
-    sleep: (delayMs: number) =>
-      new Promise<void>((resolve) =>
-        world.after(delayMs, () => {
-          world.wake();
-          resolve();
-        }),
-      ),
-    /** Resolves with the first result that is truthy. `look` can pass what it has seen to `saw`, for the failure. */
-    async until(what: string, look, { withinMs = workMsMax, law = 'Tidy' } = {}) {
-      const sinceMs = world.nowMs();
-      for (let [waitMs, seen] = [300, '']; ; waitMs = Math.min(1.5 * waitMs, 5 * secondMs)) {
-        const result = await look((value) => {
-          seen = typeof value === 'string' ? value : JSON.stringify(value);
-        });
-        if (result) return result;
-        if (cloud.faults.size === 0 && world.nowMs() - Math.max(sinceMs, cloud.faultsChangedMs) > withinMs)
-          throw new Error(
-            `${law}: ${what} has not happened ${withinMs / secondMs} s after the last fault. ${seen}`,
-          );
-        await cloud.sleep(waitMs);
-      }
-    },
+    sleep: (delayMs: number) => sleepIn(world, delayMs),
+    /** `untilIn` for work that may wait for the faults to end. */
+    until: (what: string, look, { withinMs = workMsMax, law = 'Tidy' } = {}) =>
+      untilIn(world, `${law}: ${what} has not happened ${withinMs / secondMs} s after the last fault`, look, {
+        withinMs,
+        notBeforeMs: () => (cloud.faults.size > 0 ? Infinity : cloud.faultsChangedMs),
+      }),
     /** For work beside the scenario's own. */
     spawn: (work: Promise<unknown>) => work.catch(world.fail),
   };

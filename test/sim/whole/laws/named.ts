@@ -1,10 +1,10 @@
 /** The law True status for one fault in a green cluster: the operator is told its host and its cause. */
 import { basename } from 'node:path';
 import { secondMs } from '../../../../proto/units.ts';
+import { untilIn } from '../../until.ts';
 import type { Box } from '../box.ts';
 import { check } from '../cloud.ts';
 import { holdersOf, isHeard } from '../lan.ts';
-import { within } from './status.ts';
 
 const namedMs = 90 * secondMs;
 
@@ -49,28 +49,28 @@ const isNamed = {
 export const checkNamed = async (cloud, kind: string, box: Box): Promise<void> => {
   const other = cloud.site.boxes.find((each) => each !== box);
   if (kind in isNamed)
-    await within(
-      cloud,
-      `"${kind}" of ${box.name} is not named`,
+    await untilIn(
+      cloud.world,
+      `True status: "${kind}" of ${box.name} is not named`,
       async (saw) => {
         const { details = [], findings } = (await cloud.site.health(other)) ?? {};
         saw([findings, box.lastWords]);
         return isNamed[kind](box, details);
       },
-      namedMs,
+      { withinMs: namedMs, everyMs: secondMs },
     );
   if (!cloud.hasLan) return;
   const isFit = (holder) =>
     isHeard(holder) && (holder !== box || !['read-only disk', 'hung disk', 'isolation'].includes(kind));
-  await within(
-    cloud,
-    `after "${kind}" of ${box.name}, the one address has no fit holder`,
+  await untilIn(
+    cloud.world,
+    `True status: after "${kind}" of ${box.name}, the one address has no fit holder`,
     async (saw) => {
       const holders = holdersOf(cloud);
       saw(holders.map(({ name }) => name));
       return holders.some(isFit);
     },
-    namedMs,
+    { withinMs: namedMs, everyMs: secondMs },
   );
 };
 

@@ -1,5 +1,6 @@
 /** The laws True status and True green: what is reported of servers and of the cluster is what their users meet. */
 import { secondMs } from '../../../../proto/units.ts';
+import { untilIn } from '../../until.ts';
 import { check } from '../cloud.ts';
 import { admin, isOk, isRefused } from '../site.ts';
 import { compute, read } from '../tenants.ts';
@@ -48,16 +49,6 @@ export const watchStatus = async (cloud) => {
 
 /** A host pings each of up to six others in turn, every 5 s, and reports one after 15 s. */
 export const linkNamedMs = 60 * secondMs;
-
-/** The law True status for what must hold soon, although a fault lasts. `look` is as for `cloud.until`. */
-export const within = async (cloud, what: string, look, withinMs = linkNamedMs): Promise<void> => {
-  let seen: unknown;
-  const saw = (value) => {
-    seen = value;
-  };
-  for (const endMs = cloud.world.nowMs() + withinMs; !(await look(saw)); await cloud.sleep(secondMs))
-    check(cloud.world.nowMs() < endMs, 'True status', `${what}: ${JSON.stringify(seen)}`);
-};
 
 /** A link that stays bad while nothing else is wrong is named by both ends, and neither is called dead. */
 export const watchLinks = async (cloud) => {
@@ -187,7 +178,12 @@ export const checkSickHost = async (cloud, random, box) => {
     return !json?.moves?.servers.some(({ reason }) => /leaving it/.test(reason));
   };
   if (isOk(answer))
-    await within(cloud, `the maintenance of ${box.name} waits for servers that have left`, hasLetGo);
+    await untilIn(
+      cloud.world,
+      `True status: the maintenance of ${box.name} waits for servers that have left`,
+      hasLetGo,
+      { withinMs: linkNamedMs, everyMs: secondMs },
+    );
   if (!isRefused(answer))
     await cloud.until(`the end of the maintenance of ${box.name}`, async () => isOk(await set(false)));
 };
@@ -205,7 +201,10 @@ export const checkSmallMtu = async (cloud, random, box) => {
     saw([findings, ready.text]);
     return about('LINK_DROPS_LARGE_PACKETS').length > 0 && ready.text.includes('large packets');
   };
-  await within(cloud, `the link of ${box.name} is not named`, look);
+  await untilIn(cloud.world, `True status: the link of ${box.name} is not named`, look, {
+    withinMs: linkNamedMs,
+    everyMs: secondMs,
+  });
   const told = (path) => site.call(admin, 'GET', path, undefined, { box: other });
   const { events } = (await told('/cluster/v1/events?limit=20')).json;
   const saysDead = ({ target, detail }) =>

@@ -1,6 +1,6 @@
 /** A server with local disks does not fail over. When its host is sick, it is not shown as running, and the admin evacuates it. */
 import { secondMs } from '../../../../proto/units.ts';
-import { check } from '../cloud.ts';
+import { untilIn } from '../../until.ts';
 import { failoverMs } from '../laws/status.ts';
 import { admin, isOk } from '../site.ts';
 import { compute, must, read } from '../tenants.ts';
@@ -31,17 +31,21 @@ export const evacuate = async (cloud, id, victim) => {
   const box = site.boxes.find((other) => other !== victim);
   const call = (method, path, body?) =>
     site.call(admin, method, `${compute}/servers/${id}${path}`, body, { box });
-  const show = async () => (await call('GET', '')).json?.server;
-  const within = async (law, what, holds) => {
-    for (const endMs = world.nowMs() + failoverMs; !(await holds()); await cloud.sleep(2 * secondMs))
-      check(world.nowMs() < endMs, law, `server ${id} ${what}: ${JSON.stringify(await show())}`);
+  let shown: unknown;
+  const show = async () => (shown = (await call('GET', '')).json?.server);
+  const within = (law, what, holds) => {
+    const look = async (saw) => (await holds()) || saw(shown);
+    return untilIn(world, `${law}: server ${id} ${what}`, look, {
+      withinMs: failoverMs,
+      everyMs: 2 * secondMs,
+    });
   };
   await within('True status', 'is not UNKNOWN', async () => (await show())?.status === 'UNKNOWN');
   await within('True success', 'cannot be evacuated', async () =>
     isOk(await call('POST', '/action', { evacuate: {} })),
   );
   await within('True success', 'neither runs elsewhere nor asks for the power to be cut', async () => {
-    const shown = await show();
+    await show();
     if (/must be powered off/.test(shown?.fault?.message)) victim.cutPower();
     return shown?.status === 'ACTIVE' && ![undefined, victim].includes(hostOf(cloud, id));
   });
