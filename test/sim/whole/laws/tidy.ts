@@ -13,7 +13,8 @@ import { settled as serverSettled } from '../workload/servers.ts';
 import { serve, settled as volumeSettled } from '../workload/volumes.ts';
 import { checkEffects, checkMachine } from './effects.ts';
 
-export const checkKept = async (cloud, random) => {
+/** It makes nothing, and does not wait for green health. */
+export const readBack = async (cloud, random) => {
   for (const tenant of cloud.tenants) {
     const turn = { cloud, tenant, random };
     for (const key of tenant.bucket.keys) await checkObject(tenant, key);
@@ -36,6 +37,10 @@ export const checkKept = async (cloud, random) => {
       });
     }
   }
+};
+
+export const checkKept = async (cloud, random) => {
+  await readBack(cloud, random);
   if (cloud.world.seed % 2 === 0) await checkEffects({ cloud, tenant: cloud.tenants[0], random });
 };
 

@@ -11,7 +11,7 @@ import { check } from '../cloud.ts';
 import { gpusPerHost } from '../laws/devices.ts';
 import { checkNamed } from '../laws/named.ts';
 import { checkSurvival, untilServersWrite } from '../laws/status.ts';
-import { checkKept } from '../laws/tidy.ts';
+import { readBack } from '../laws/tidy.ts';
 import { isOk } from '../site.ts';
 import { offerDevices } from '../workload/devices.ts';
 import { hostOf } from '../workload/servers.ts';
@@ -124,7 +124,7 @@ const burn = async (cloud, random, room: Box[], isExcused, { episode, isIdle }) 
   await checkNamed(cloud, `the loss of ${nameOf(room)}`, room[0]);
   await untilFree(cloud, served);
   if (random.chance(0.05)) await cloud.sleep(11 * minuteMs);
-  if (!mayNotFit) await checkKept(cloud, random);
+  await readBack(cloud, random);
   await replace(cloud, random, room);
   if (episode === 'full') for (const box of site.boxes) await setReserve(cloud, box, undefined);
   const sinceMs = world.nowMs();
@@ -152,7 +152,7 @@ const removeTooEarly = async (cloud, random, room: Box[]) => {
   destroy(cloud, gone);
   powerOn();
   await untilFree(cloud, outage.served);
-  await checkKept(cloud, random);
+  await readBack(cloud, random);
   await untilServersWrite(cloud);
   if (!site.isRedundant) await site.join();
 };
