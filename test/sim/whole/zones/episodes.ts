@@ -76,17 +76,21 @@ const cutOff = async (cloud, random, room: Box[], powerOff) => {
   return result;
 };
 
+const addHost = async (cloud, shape): Promise<Box> => {
+  const box = await cloud.site
+    .join(shape)
+    .catch(({ message }) => check(false, law, `no host joins. ${message}`));
+  if (cloud.hasDevices) await offerDevices(cloud, gpusPerHost);
+  return box;
+};
+
 const remove = (cloud, { name }: Box, box: Box) =>
   cloud.site.operate('DELETE', `/hosts/${name}`, undefined, { box });
 
 /** Resolves once the room's hosts are off the roster. */
 const replace = async (cloud, random, room: Box[]) => {
   const { site } = cloud;
-  const joining = site.join({ zone: room[0].zone });
-  await joining.catch(({ message }) =>
-    check(false, law, `without ${nameOf(room)} no host joins. ${message}`),
-  );
-  if (cloud.hasDevices) await offerDevices(cloud, gpusPerHost);
+  await addHost(cloud, { zone: room[0].zone });
   for (const lost of room) {
     const look = async (saw) => {
       const answer = await remove(cloud, lost, random.pick(site.boxes));
@@ -132,12 +136,27 @@ const burn = async (cloud, random, room: Box[], isExcused, { episode, isIdle }) 
     await cloud.until(`a write of server ${id}`, () => cloud.records.diskOf(id).wroteAtMs > sinceMs, { law });
 };
 
-/** Two rooms fail one after the other, so a flush may be in `room` alone. Only the hosts that were removed never return. */
-const removeTooEarly = async (cloud, random, room: Box[]) => {
+/** It owns no partition, so only its logs are a reason to keep it. With `room` it has the quorum of each. */
+const addWriter = async (cloud, random, room: Box[], isExcused) => {
+  const { site } = cloud;
+  const writer = await addHost(cloud, { zone: random.pick(outside(site, room)).zone, capacity: '0' });
+  await site.untilGreen(isExcused);
+  return { writer, served: await serveInside(cloud, random, [writer]) };
+};
+
+/** More than a room fails, so a flush may be on no host that is up. Only the hosts that were removed never return. */
+const removeTooEarly = async (cloud, random, lostRoom: Box[], isExcused, { episode }) => {
   const { site, world } = cloud;
-  const outage = await beginOutage(cloud, random, room);
+  const { served, writer, end } = await (episode === 'two rooms' ? beginOutage : addWriter)(
+    cloud,
+    random,
+    lostRoom,
+    isExcused,
+  );
+  const lost = lostRoom.concat(writer ?? []);
+  const room = random.sample(lost, lost.length);
   const powerOn = await cutOff(cloud, random, room, () => cutPower(cloud, random, room));
-  outage.end();
+  end?.();
   const others = outside(site, room);
   await cloud.sleep(random.pick([0, 20, 60]) * secondMs);
   const removed = new Set<Box>();
@@ -151,13 +170,13 @@ const removeTooEarly = async (cloud, random, room: Box[]) => {
   world.fault(gone.length < room.length ? '[a removal is refused]' : '[a room is removed]');
   destroy(cloud, gone);
   powerOn();
-  await untilFree(cloud, outage.served);
+  await untilFree(cloud, served);
   await readBack(cloud, random);
   await untilServersWrite(cloud);
-  if (!site.isRedundant) await site.join();
+  if (!site.isRedundant) await addHost(cloud, {});
 };
 
-const episodes = ['plain', 'plain', 'full', 'return', 'return', 'return', 'return', 'removal', 'removal'];
+const episodes = ['plain', 'plain', 'full', 'return', 'return', 'return', 'return', 'two rooms', 'writer'];
 
 /** Health is green, and three rooms or more have storage. `focus` fixes what is otherwise drawn. */
 export const loseRoom = async (cloud, random, isExcused, focus) => {
@@ -168,6 +187,7 @@ export const loseRoom = async (cloud, random, isExcused, focus) => {
   const sizes = roomsOf(cloud.site).map(({ length }) => length);
   cloud.world.tell('rooms:', sizes.join('+'), JSON.stringify(plan), nameOf(room), room.length);
   cloud.world.fault(`[lose a room: ${plan.episode}]`);
-  if (plan.episode === 'removal') await removeTooEarly(cloud, random, room);
+  if (['two rooms', 'writer'].includes(plan.episode))
+    await removeTooEarly(cloud, random, room, isExcused, plan);
   else await burn(cloud, random, room, isExcused, plan);
 };
