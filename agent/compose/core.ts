@@ -22,6 +22,7 @@ import type { SelfCheck } from '../membership/self-check.ts';
 import { verifySignature } from '../peer/host-key.ts';
 import type { Keyring } from '../peer/keys/keyring.ts';
 import { type OwnRing, openRing } from '../ring/open-ring.ts';
+import { rosterVoterChoice } from '../ring/roster-voters.ts';
 import { sub } from '../store/namespace.ts';
 import { type OpenTables, openTables } from '../table/tables.ts';
 import type { HostClasses } from './disk-classes.ts';
@@ -96,6 +97,7 @@ export const openCore = async (node: Node): Promise<Core> => {
   node.addHealthCheck(() => routeFindings(peer.storage, members));
   const { formats, rpc } = await openHostFormats({ runtime, peer, members, files }, directory);
   closing('formats', formats.stop);
+  peer.followVoterChoice(rosterVoterChoice(members, formats));
   const clockWatch = startClockWatch({
     runtime,
     clock: runtime.clock,

@@ -90,6 +90,7 @@ export const openNode = async (
       mdns: config.mdns ?? profile.mdns,
       seeds: config.seeds ?? [],
       mayVote: () => isSure,
+      awaitsVoterChoice: true,
       discovery: {
         host: config.address,
         port: ports.discovery,

@@ -176,6 +176,9 @@ export const featureTable = {
   overlayEncryption: [11, '`encryptOverlay`'],
   /** An older host would keep no Tang keys, and would stop a cluster that cannot unlock. */
   peerUnlock: [11, '`shoal host unlock-with-peers` and `requireEncryptedHosts`'],
+
+  /** An older host would count the votes of other hosts on a layout, and cannot read that a voter of the roster resigns. */
+  spreadVoters: [12, 'The voters of the roster and of the layout are spread over the zones'],
 } as const satisfies Record<string, readonly [level: number, title: string]>;
 
 export type Feature = keyof typeof featureTable;

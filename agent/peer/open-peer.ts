@@ -12,6 +12,7 @@ import { openTransport, type Transport, type TransportSettings } from './open-tr
 import { type OwnRoster, openRoster, type Roster } from './roster/roster.ts';
 import { careForRoster } from './roster/roster-care.ts';
 import { type RosterChanges, rosterChanges } from './roster/roster-changes.ts';
+import type { VoterChoice } from './roster/roster-seats.ts';
 import { rosterVotes } from './roster/roster-vote.ts';
 
 export interface PeerSettings extends TransportSettings {
@@ -20,6 +21,8 @@ export interface PeerSettings extends TransportSettings {
   readonly seeds?: readonly string[];
   /** Is it sure that its roster file tells all that it voted? Default yes. */
   readonly mayVote?: () => boolean;
+  /** The host takes no vote on the roster before `followVoterChoice`. Default false. */
+  readonly awaitsVoterChoice?: boolean;
 }
 
 export interface Peer extends Transport {
@@ -28,6 +31,8 @@ export interface Peer extends Transport {
   readonly cluster: ClusterFacts;
   readonly roster: Roster & RosterChanges & Pick<OwnRoster, 'isOver' | 'setNeeded' | 'tale' | 'voters'>;
   readonly invites: Invites;
+  /** Membership opens later, and knows the hosts' zones. */
+  followVoterChoice(choice: VoterChoice): void;
   /** Exchanges addresses with the host. Throws like `Rpc.request`. */
   greet(host: HostId): Promise<void>;
   /** Where another host was last found. */
@@ -38,6 +43,8 @@ export interface Peer extends Transport {
     addresses: { readonly peer?: readonly string[]; readonly bulk?: string },
   ): void;
 }
+
+const nobodyYet: VoterChoice = { isInUse: () => true, isUp: () => false, choose: () => [] };
 
 /** Throws DAMAGED (key, roster) and the system's own error when an address cannot be bound. */
 export const openPeer = async (
@@ -78,7 +85,8 @@ export const openPeer = async (
   parts.defer(() => hello.stop());
   greeter.resolve(hello);
   const votes = rosterVotes({ runtime, rpc, key, roster, differs: hello.compare, isGone });
-  parts.defer(careForRoster({ runtime, self, roster, votes, isGone }));
+  let choice = settings.awaitsVoterChoice ? nobodyYet : undefined;
+  parts.defer(careForRoster({ runtime, self, roster, votes, isGone, choice: () => choice }));
   const changes = rosterChanges({ roster, votes });
   parts.defer(() => book.flush());
   for (const seed of settings.seeds ?? []) addSeed(book, seed);
@@ -92,6 +100,9 @@ export const openPeer = async (
     cluster,
     roster: { ...roster, ...changes },
     invites,
+    followVoterChoice(given) {
+      choice = given;
+    },
     greet,
     addressesOf: book.get,
     setAddresses: (hostId, given) =>

@@ -1,6 +1,6 @@
 /**
  * How version v + 1 is agreed: a register of its own for each version, set once by compare-and-set (CASPaxos,
- * agent/register), with the first seven members of v in rendezvous order as its acceptors. Whoever proposes, all
+ * agent/register), with up to seven members of v as its acceptors (`acceptorsOf`). Whoever proposes, all
  * end up with the one value that a majority accepted: no fork, no leader.
  *
  * An acceptor votes only when it stands on the same version v, when it is one of that version's acceptors, when

@@ -10,7 +10,7 @@ import {
   placedOf,
   planGrowth,
 } from './growth.ts';
-import { hostIdsOf, replicasFor } from './layout.ts';
+import { hasCrowdedVoters, hostIdsOf, replicasFor } from './layout.ts';
 import { drainOf, isDrained, partitionBitsOf, pauseOf, released, replicasOf } from './wishes.ts';
 
 export interface PlanHost {
@@ -50,6 +50,8 @@ export interface PlanWorld {
   readonly mayGrow: boolean;
   /** No host would drop a drained one whose replica has nowhere to go. */
   readonly mayRetain: boolean;
+  /** Every host can read a layout whose voters are spread over the zones. */
+  readonly maySpreadVoters: boolean;
 }
 
 /** A version without its weights: those take a moment to compute, and only who proposes it needs them. */
@@ -57,6 +59,9 @@ export interface LayoutDraft {
   readonly members: readonly Draft[];
   readonly replicasWanted: number;
   readonly partitioning: Partitioning;
+  readonly spreadsVoters: boolean;
+  /** Only the voters change, so no data may move. */
+  readonly keepsWeights: boolean;
   readonly reason: string;
 }
 
@@ -208,10 +213,14 @@ export const planLayout = (world: PlanWorld, settings: PlanSettings): Plan => {
     ['replicas', replicasWanted === newest.replicasWanted ? '' : String(replicasWanted)],
     ['partitions', grown ? `${placedOf(grown)} of ${2 ** grown.partitionBits} placed` : ''],
   ] as const;
-  const reason = parts
+  const changes = parts
     .filter(([, what]) => what !== '')
     .map(([verb, what]) => `${verb}: ${what}`)
     .join('; ');
+  // Any version spreads the voters. One for that alone waits for all members, because it could not settle without them.
+  const keepsWeights =
+    changes === '' && world.maySpreadVoters && leaving.length === 0 && hasCrowdedVoters(newest);
+  const reason = keepsWeights ? 'voters: spread over the zones' : changes;
   if (reason === '') return { retained, coming };
 
   const pause = pauseOf(wishes);
@@ -229,6 +238,13 @@ export const planLayout = (world: PlanWorld, settings: PlanSettings): Plan => {
           ? `${nameOf(absent.hostId)} is in maintenance`
           : undefined;
   const partitioning = grown ?? partitioningOf(newest);
-  const draft = { members, replicasWanted, partitioning, reason: reason.slice(0, reasonCharsMax) };
+  const draft = {
+    members,
+    replicasWanted,
+    partitioning,
+    spreadsVoters: world.maySpreadVoters,
+    keepsWeights,
+    reason: reason.slice(0, reasonCharsMax),
+  };
   return hold === undefined ? { draft, retained, coming } : { draft, hold, retained, coming };
 };

@@ -9,6 +9,7 @@ import { checker } from '../peer/check.ts';
 import { growthFaultOf, type Partitioning, partitioningOf } from './growth.ts';
 import { acceptorsMax, replicasDefault } from './limits.ts';
 import { rendezvousOrder } from './rendezvous.ts';
+import { chooseVoters } from './voter-choice.ts';
 
 const checkLayout = checker('layout', Layout);
 export const layoutCodec = codec<Layout>('layout');
@@ -47,6 +48,7 @@ const digestAnew = (layout: Layout): string =>
         layout.atMs,
         layout.by,
         ...(layout.growth ? [layout.growth.splits, layout.growth.from, layout.growth.placed] : []),
+        ...(layout.spreadsVoters ? ['spreads voters'] : []),
       ]),
     ),
   );
@@ -101,6 +103,7 @@ export const nextLayout = (
       readonly replicasWanted?: number;
       readonly partitioning?: Partitioning;
       readonly forced?: readonly HostId[];
+      readonly spreadsVoters?: boolean;
     },
 ): Layout => {
   const { members, reason, atMs, by, replicasWanted = previous.replicasWanted, forced = [] } = next;
@@ -111,6 +114,7 @@ export const nextLayout = (
     replicas: replicasFor(members, replicasWanted),
     replicasWanted,
     assignment: 2,
+    ...((previous.spreadsVoters || next.spreadsVoters) && { spreadsVoters: true }),
     members: sorted(members),
     forced: [...forced],
     reason,
@@ -130,9 +134,19 @@ export const faultOf = (previous: Layout, next: Layout): string | undefined => {
     return 'its members are not in order, or one is there twice';
   if (next.members.some(({ capacityBytes, weight }) => capacityBytes > 0 !== weight > 0))
     return 'a member has a weight and no capacity, or a capacity and no weight';
+  if (previous.spreadsVoters && !next.spreadsVoters) return 'its voters are no longer spread over the zones';
   return growthFaultOf(previous, next);
 };
 
 /** Who votes on the version after this one. */
-export const acceptorsOf = (layout: Layout): HostId[] =>
-  rendezvousOrder(hostIdsOf(layout), layout.version + 1).slice(0, acceptorsMax);
+export const acceptorsOf = (layout: Layout): HostId[] => {
+  const order = rendezvousOrder(hostIdsOf(layout), layout.version + 1);
+  if (!layout.spreadsVoters) return order.slice(0, acceptorsMax);
+  const zones = new Map(layout.members.map(({ hostId, zone }) => [hostId, zone]));
+  return chooseVoters(order.map((hostId) => ({ hostId, zone: zones.get(hostId) ?? '' })));
+};
+
+/** Would other hosts vote if this version, from before format 12, spread its voters? */
+export const hasCrowdedVoters = (layout: Layout): boolean =>
+  !layout.spreadsVoters &&
+  acceptorsOf(layout).join() !== acceptorsOf({ ...layout, spreadsVoters: true }).join();

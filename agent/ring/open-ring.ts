@@ -204,6 +204,7 @@ export const openRing = (world: RingWorld, options: RingOptions = {}): OwnRing =
       history: () => keeper.history,
       mayGrow: () => formats.has('partitionGrowth'),
       mayRetain: () => formats.has('retainedReplicas'),
+      maySpreadVoters: () => formats.has('spreadVoters'),
       hostInMaintenance: () => hostInMaintenance(),
       agreed: async (layout) => void (await takeOver(layout)),
     },

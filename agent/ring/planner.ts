@@ -3,8 +3,8 @@ import type { HostId } from '../../proto/ids.ts';
 import type { Layout } from '../../proto/message/layout.ts';
 import type { Members, Vitals } from '../membership/port.ts';
 import type { Log, Runtime } from '../runtime/ports.ts';
-import { balance } from './balance.ts';
-import { hostIdsOf, isMember, nextLayout, replicasFor } from './layout.ts';
+import { weighDraft } from './draft-weights.ts';
+import { hostIdsOf, isMember, nextLayout } from './layout.ts';
 import { type History, waitedFor } from './layout-history.ts';
 import { type Plan, type PlanHost, planLayout } from './layout-plan.ts';
 import type { OwnerIndex } from './owner-index.ts';
@@ -27,6 +27,7 @@ export interface PlannerWorld {
   history(): History;
   mayGrow(): boolean;
   mayRetain(): boolean;
+  maySpreadVoters(): boolean;
   hostInMaintenance(): HostId | undefined;
   isRostered(host: HostId): boolean;
   isReachable(host: HostId): boolean;
@@ -44,21 +45,13 @@ export const planner = (world: PlannerWorld, settings: RingSettings) => {
   const propose = proposer(
     {
       ...{ runtime, log, self, isReachable, agree, agreed },
-      complete(newest, { members: drafts, replicasWanted, partitioning, reason }) {
-        const balanced = balance(drafts, replicasFor(drafts, replicasWanted), {
-          ...partitioning,
-          before: newest.members,
-          previous: index.assignment(newest.version),
-        });
-        const proposal = { atMs: runtime.clock.wallMs(), by: self };
-        return nextLayout(newest, {
-          members: balanced.members,
-          replicasWanted,
-          partitioning,
-          reason,
-          ...proposal,
-        });
-      },
+      complete: (newest, draft) =>
+        nextLayout(newest, {
+          ...draft,
+          members: weighDraft(newest, draft, index.assignment(newest.version)).members,
+          atMs: runtime.clock.wallMs(),
+          by: self,
+        }),
     },
     settings,
   );
@@ -102,6 +95,7 @@ export const planner = (world: PlannerWorld, settings: RingSettings) => {
         wishes,
         mayGrow: world.mayGrow(),
         mayRetain: world.mayRetain(),
+        maySpreadVoters: world.maySpreadVoters(),
       },
       settings,
     );

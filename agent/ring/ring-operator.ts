@@ -6,10 +6,10 @@ import { coalesce } from '../base/coalesce.ts';
 import type { Formats } from '../membership/formats.ts';
 import { majorityOf, type Voters } from '../register/voters.ts';
 import type { Clock, Log } from '../runtime/ports.ts';
-import { balance } from './balance.ts';
+import { weighDraft } from './draft-weights.ts';
 import { forcedLayout } from './forced.ts';
 import { checkPartitionCount } from './growth.ts';
-import { acceptorsOf, isMember, replicasFor } from './layout.ts';
+import { acceptorsOf, isMember } from './layout.ts';
 import type { History } from './layout-history.ts';
 import type { Plan } from './layout-plan.ts';
 import {
@@ -172,14 +172,7 @@ export const ringOperator = (world: {
       const plan = world.planNext(newest);
       const { draft } = plan;
       const isPossible = draft?.members.some(({ capacityBytes }) => capacityBytes > 0);
-      const balanced =
-        draft && isPossible
-          ? balance(draft.members, replicasFor(draft.members, draft.replicasWanted), {
-              ...draft.partitioning,
-              before: newest.members,
-              previous: before,
-            })
-          : undefined;
+      const balanced = draft && isPossible ? weighDraft(newest, draft, before) : undefined;
       return reportPlan(newest, before, plan, balanced);
     },
     history: () => reportHistory(world.store.kept(), world.history().live[0]?.version ?? 0),

@@ -63,6 +63,8 @@ export const Layout = Type.Object({
   replicasWanted: Replicas,
   /** Which edition of the assignment function gives the owners. */
   assignment: Type.Literal(2),
+  /** The voters on the next version are spread over the zones. All later versions have it too. Format 12. */
+  spreadsVoters: Type.Optional(Type.Literal(true)),
   /** In order of their ids. */
   members: Type.Array(LayoutMember, { minItems: 1, maxItems: membersMax }),
   /**

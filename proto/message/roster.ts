@@ -41,6 +41,8 @@ export const RosterChange = Type.Union([
     { kind: Type.Literal('voter'), hostId: HostId, instead: Type.Union([HostId, Type.Null()]) },
     closed,
   ),
+  /** The host gives up its vote, so that the votes are spread over the zones. Format 12. */
+  Type.Object({ kind: Type.Literal('resign'), hostId: HostId }, closed),
 ]);
 export type RosterChange = Static<typeof RosterChange>;
 

@@ -91,7 +91,7 @@ export const openTown = async (t: ExecutionContext) => {
       const after: typeof runtime.timers.after = (ms, work) => runtime.timers.after(ms / 100, work);
       const quick = { ...own, timers: { ...runtime.timers, after } };
       const isGone = async (host: HostId): Promise<boolean> => cut.has(between(self, host));
-      return careForRoster({ runtime: quick, self, roster, votes, isGone });
+      return careForRoster({ runtime: quick, self, roster, votes, isGone, choice: () => undefined });
     };
     await man.restart();
     t.teardown(() => man.roster.stop());

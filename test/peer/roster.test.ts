@@ -237,6 +237,24 @@ test('roster: what one host makes up alone is refused: steps without votes, with
   t.is((await a.roster.learn([good], here)).fresh.length, 1, 'with the votes of all three it counts');
 });
 
+test('roster: a voter gives up only its own vote, and the last one keeps it', async (t) => {
+  const town = await openTown(t);
+  const [a, b, c] = await startThree(town);
+  const resigns = async (by, { self }) => {
+    const step = made(town, by, { kind: 'resign', hostId: self }, [a, b, c]);
+    const { fresh } = await a.roster.learn([step], here);
+    await town.meet(a, b, c);
+    return fresh.length === 1;
+  };
+  t.false(await resigns(a, c));
+  t.true(await resigns(c, c));
+  t.false(await resigns(c, c));
+  t.true(await resigns(b, b));
+  t.false(await resigns(a, a));
+  await a.restart();
+  t.deepEqual(a.roster.voters(), { hosts: [a.self], quorum: 1 });
+});
+
 test('roster: a step of another cluster means nothing here', async (t) => {
   const town = await openTown(t);
   const [a, b, c] = await startThree(town);

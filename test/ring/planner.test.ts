@@ -36,6 +36,7 @@ const open = (self, held = { replicas: { value: 2 } }, agree = () => new Promise
     history: () => ({ live: [newest], progress }),
     mayGrow: () => true,
     mayRetain: () => true,
+    maySpreadVoters: () => true,
     hostInMaintenance() {},
     isRostered: roster.has,
     isReachable: members.isReachable,

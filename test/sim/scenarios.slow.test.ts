@@ -6,6 +6,7 @@ import { scenarioOf } from './scenarios.ts';
 for (const name of [
   'membership',
   'clocks',
+  'roster',
   'ring',
   'register',
   'rows',

@@ -18,6 +18,7 @@ import { outageScenario } from './scenario/outage.ts';
 import { pointsScenario } from './scenario/points.ts';
 import { registerScenario } from './scenario/register.ts';
 import { ringScenario } from './scenario/ring.ts';
+import { rosterScenario } from './scenario/roster.ts';
 import { rowsScenario } from './scenario/rows.ts';
 import { sitesScenario } from './scenario/sites.ts';
 import { splitScenario } from './scenario/split.ts';
@@ -28,6 +29,7 @@ import type { Scenario } from './scenario.ts';
 export const scenarios: readonly Scenario[] = [
   membershipScenario(),
   clocksScenario(),
+  rosterScenario(),
   ringScenario(),
   registerScenario(),
   namesScenario(),

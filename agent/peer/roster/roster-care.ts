@@ -1,13 +1,15 @@
 /**
- * What a running host does for the roster by itself. It asks for a vote while there is room, in the place of a voter
- * that is gone, or in its own when it does not know what it voted. As a voter it takes off who has expired: the first voter does that; each next one waits a turn longer,
- * in case those before it are gone.
+ * What a running host does for the roster by itself. It takes a vote or gives its vote up (`roster-seats.ts`), and asks
+ * for its own seat anew when it does not know what it voted. As a voter it takes off who has expired: the first voter does
+ * that; each next one waits a turn longer, in case those before it are gone.
  */
 import type { HostId } from '../../../proto/ids.ts';
+import type { RosterChange } from '../../../proto/message/roster.ts';
 import type { Runtime } from '../../runtime/ports.ts';
-import { expiryTurnMs, rosterVotersMax, voterAfterMs, voterTurnsMax } from '../limits.ts';
+import { expiryTurnMs, voterAfterMs, voterTurnsMax } from '../limits.ts';
 import type { OwnRoster } from './roster.ts';
 import type { RosterState } from './roster-chain.ts';
+import { placeInLine, planSeat, type VoterChoice } from './roster-seats.ts';
 import type { RosterVotes } from './roster-vote.ts';
 
 /** Returns its own end. */
@@ -17,33 +19,32 @@ export const careForRoster = (world: {
   readonly roster: OwnRoster;
   readonly votes: Pick<RosterVotes, 'change'>;
   readonly isGone: (host: HostId) => Promise<boolean>;
+  /** Undefined for a peer that runs without the layers above. */
+  readonly choice: () => VoterChoice | undefined;
 }): (() => void) => {
   const { roster, self, votes } = world;
   const { chance, log, timers } = world.runtime;
 
-  /** Where this host may become a voter; undefined: nowhere. */
-  const seat = async ({ voters }: RosterState): Promise<{ readonly instead: HostId | null } | undefined> => {
-    for (const voter of voters) if (await world.isGone(voter)) return { instead: voter };
-    return voters.length < rosterVotersMax ? { instead: null } : undefined;
+  const seatChange = async (state: RosterState): Promise<RosterChange | undefined> => {
+    const move = planSeat(state, self, world.choice());
+    if (move === 'stay') return undefined;
+    if (move === 'resign') return { kind: 'resign', hostId: self };
+    for (const voter of state.voters)
+      if (await world.isGone(voter)) return { kind: 'voter', hostId: self, instead: voter };
+    return move === 'take' ? { kind: 'voter', hostId: self, instead: null } : undefined;
   };
 
   const look = async (): Promise<void> => {
-    const { voters, members } = roster.state();
+    const seen = roster.state();
+    const { voters, members } = seen;
     if (!roster.has(self)) return;
-    if (!voters.includes(self)) {
-      const { version } = roster.state();
-      const free = await seat(roster.state());
-      // On the roster that was looked at only: what is free on the next one is looked for again.
-      if (free)
-        await votes.change((state) =>
-          state.version === version ? { kind: 'voter', hostId: self, ...free } : undefined,
-        );
-      return;
-    }
-    if (!roster.knowsVotes) {
+    if (voters.includes(self) && !roster.knowsVotes) {
       await votes.change(() => ({ kind: 'voter', hostId: self, instead: self }));
       return roster.renewed();
     }
+    const change = await seatChange(seen);
+    // On the roster that was looked at only: the next one is looked at again.
+    if (change) return votes.change((state) => (state.version === seen.version ? change : undefined));
     const turn = voters.indexOf(self);
     const expired = [...members.keys()].find((host) => !roster.has(host));
     if (turn < 0 || !expired) return;
@@ -53,26 +54,24 @@ export const careForRoster = (world: {
     );
   };
 
-  /** Hosts without a vote that came before this one. */
-  const othersBefore = (): number => {
-    const { voters, members } = roster.state();
-    if (voters.includes(self)) return 0;
-    return Math.max(0, [...members.keys()].filter((host) => !voters.includes(host)).indexOf(self));
+  let turnsWaited = 0;
+  /** The place is worked out at each turn, because the only host of a zone may be the last of a thousand. */
+  const lookInTurn = async (): Promise<void> => {
+    if (turnsWaited++ < Math.min(placeInLine(roster.state(), self, world.choice()), voterTurnsMax)) return;
+    turnsWaited = 0;
+    await look();
   };
 
   let isStopped = false;
   let cancel: () => void = () => {};
   const again = (): void => {
-    cancel = timers.after(
-      voterAfterMs * (0.5 + chance.random()) * (1 + Math.min(othersBefore(), voterTurnsMax)),
-      () => {
-        look()
-          .catch((thrown) => log.debug('roster not cared for', { error: thrown }))
-          .finally(() => {
-            if (!isStopped) again();
-          });
-      },
-    );
+    cancel = timers.after(voterAfterMs * (0.5 + chance.random()), () => {
+      lookInTurn()
+        .catch((thrown) => log.debug('roster not cared for', { error: thrown }))
+        .finally(() => {
+          if (!isStopped) again();
+        });
+    });
   };
   again();
 

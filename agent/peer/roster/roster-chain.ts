@@ -5,7 +5,7 @@
  *
  * A step counts because a majority of the voters of the version before took it under one ballot and signed that; a
  * liar alone can make none, an old one leads nowhere, and two of one version would need voters that voted twice.
- * No clock has a word in it. Voters are the first seven hosts that came up: each asks for it when its agent runs,
+ * No clock has a word in it. Up to seven hosts vote (`roster-seats.ts`): each asks for it when its agent runs, or resigns,
  * for a host that joined and never started would only be missing in every vote. Where one of them is gone, a host
  * that is there may take its place; the others vote for that only if they miss it too. Who lost its votes (a roster file from
  * elsewhere, or from before) takes its own place: it cannot have voted on what follows a step that is decided only now.
@@ -18,6 +18,7 @@ import type { ClusterId, HostId } from '../../../proto/ids.ts';
 import type { RosterProof, RosterSnapshot, RosterStep } from '../../../proto/message/roster.ts';
 import { toBase64Url } from '../../base/bytes.ts';
 import type { Ballot } from '../../register/ballot.ts';
+import { majorityOf } from '../../register/voters.ts';
 import { type HostKey, verifySignature } from '../host-key.ts';
 import { rosterMembersMax, rosterVotersMax } from '../limits.ts';
 
@@ -105,6 +106,10 @@ export const faultOf = (clusterId: ClusterId, state: RosterState, step: RosterSt
     const hasRoom = instead === null ? voters.length < rosterVotersMax : voters.includes(instead as HostId);
     if ((voters.includes(host) && instead !== host) || !hasRoom) return 'there is no room for this voter';
   }
+  if (change.kind === 'resign') {
+    if (host !== by || !voters.includes(host)) return 'a host can only give up its own vote';
+    if (voters.length === 1) return 'the last voter cannot resign';
+  }
   return isSigned(clusterId, step) ? undefined : 'its signature is wrong';
 };
 
@@ -124,6 +129,7 @@ export const applyStep = (clusterId: ClusterId, state: RosterState, step: Roster
     // Only voters have left so far: the eldest of the others takes over.
     if (voters.length === 0) voters = [...members.keys()].slice(0, 1);
   } else if (change.kind === 'voter') voters = [...voters.filter((voter) => voter !== change.instead), host];
+  else if (change.kind === 'resign') voters = voters.filter((voter) => voter !== host);
   else {
     const member = members.get(host);
     if (member && change.kind === 'expire') members.set(host, { ...member, expiresAtMs: change.expiresAtMs });
@@ -132,9 +138,6 @@ export const applyStep = (clusterId: ClusterId, state: RosterState, step: Roster
   }
   return { version, digest: stepDigest(clusterId, step), members, voters };
 };
-
-/** Any two majorities share a voter. */
-export const rosterQuorum = (voters: readonly HostId[]): number => Math.floor(voters.length / 2) + 1;
 
 const voteBytes = (clusterId: ClusterId, step: RosterStep, { round, host, run }: Ballot): Uint8Array => {
   const fields = [clusterId, step.version, stepDigest(clusterId, step), round, host, run];
@@ -171,7 +174,7 @@ export const isVoted = (
   for (const vote of proof.votes)
     if (voters.includes(vote.host as HostId) && isRosterVote(clusterId, step, proof.ballot as Ballot, vote))
       by.add(vote.host);
-  return by.size >= rosterQuorum(voters);
+  return by.size >= majorityOf(voters).quorum;
 };
 
 export const snapshotOf = ({ version, digest, members, voters }: RosterState): RosterSnapshot => ({

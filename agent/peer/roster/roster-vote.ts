@@ -16,6 +16,7 @@ import { ballotSource, sameBallot } from '../../register/ballot.ts';
 import { changeRegister } from '../../register/change.ts';
 import type { Accepted, Reply, Request } from '../../register/message.ts';
 import { checkOneValue, checkRequest, isSound } from '../../register/trust.ts';
+import { majorityOf } from '../../register/voters.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import { checker } from '../check.ts';
 import type { HostKey } from '../host-key.ts';
@@ -34,7 +35,6 @@ import {
   faultOf,
   isRosterVote,
   type RosterState,
-  rosterQuorum,
   signRosterVote,
   signStep,
   stepDigest,
@@ -171,7 +171,7 @@ export const rosterVotes = (world: {
       },
       {
         name: `roster step ${step.version}`,
-        sets: () => [{ owners, quorum: rosterQuorum(owners) }],
+        sets: () => [{ owners, quorum: majorityOf(owners).quorum }],
         next: (current) => current ?? encodeStep(step),
         signal,
       },

@@ -17,7 +17,7 @@ export const forkWatch = (fail: (bug: Error) => void): ForkWatch => {
     look(host, ring) {
       const { newest, members, replicas } = ring.describe();
       if (newest === 0) return;
-      const shown = JSON.stringify([replicas, members.map((member) => member.hostId)]);
+      const shown = JSON.stringify([replicas, members.map((member) => member.hostId), ring.voters().hosts]);
       const known = layouts.get(newest) ?? shown;
       layouts.set(newest, known);
       if (known !== shown) fail(new Error(`fork: version ${newest} is ${known} and, at ${host}, ${shown}`));

@@ -24,6 +24,8 @@ export interface LayoutHost extends Program {
 export interface LayoutHostOptions {
   readonly everyone: readonly HostId[];
   readonly roster: RingWorld['roster'];
+  readonly zone: string;
+  readonly formats: RingWorld['formats'];
   readonly isFounder: boolean;
   /** Has this host never been in a layout? `ended`: it is now. */
   readonly life: { readonly isFirst: boolean; ended(): Promise<void> };
@@ -36,9 +38,9 @@ export interface LayoutHostOptions {
   changed(ring: OwnRing): void;
 }
 
-const cardOf = (id: HostId): MemberCard => ({
+export const cardOf = (id: HostId, zone: string): MemberCard => ({
   name: id.slice(-4),
-  zone: 'z',
+  zone,
   peerAddresses: [],
   bulkAddress: '127.0.0.1:1',
   apiUrl: 'http://127.0.0.1:2',
@@ -63,10 +65,16 @@ export const layoutHost = (host: Host, options: LayoutHostOptions): LayoutHost =
   let tokens: Tokens | undefined;
 
   const open = async (): Promise<void> => {
-    const members: OwnMembers = await openMembers(world, { card: cardOf(host.id), swim: loopbackSettings });
+    const members: OwnMembers = await openMembers(world, {
+      card: cardOf(host.id, options.zone),
+      swim: loopbackSettings,
+    });
     const opened = openRing(
-      { ...world, members },
-      { ...rehearsalSettings, ...{ partitionBits: 3, startWaitMs: 0, isFounder, life } },
+      { ...world, members, formats: options.formats },
+      {
+        ...rehearsalSettings,
+        ...{ partitionBits: 3, startWaitMs: 0, partitionsPerHostMin: 1, isFounder, life },
+      },
     );
     tokens = openTokens({
       ...{ rpc, timers: world.runtime.timers, keyValue: sub(store, 'tokens') },

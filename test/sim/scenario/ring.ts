@@ -3,8 +3,11 @@
  * running the agent's whole membership and ring. At no time may two hosts hold different layouts of one version, and
  * none may drop an old version before all that count have copied their share of the new one. What was added to the
  * sets that ride on the layouts is in every later read, whatever layout the reader and the writer went by. Once all is mended,
- * all must settle on one layout that has everyone in it.
+ * all must settle on one layout that has everyone in it. Hosts are in unequal zones, which go down whole, and the cluster
+ * is upgraded meanwhile: all hosts agree on the voters of each version, and those of the last one are spread over the zones.
  */
+import { featureLevels } from '../../../agent/membership/features.ts';
+import { formatsAt } from '../../../agent/membership/formats.ts';
 import type { Ring, Syncer } from '../../../agent/ring/port.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import { minuteMs, secondMs } from '../../../proto/units.ts';
@@ -23,6 +26,7 @@ import { type LayoutHost, layoutHost } from '../program/layout-host.ts';
 import type { Outcome, Scenario } from '../scenario.ts';
 import { shellRuntime } from '../shell-runtime.ts';
 import type { World } from '../world.ts';
+import { openZones } from '../zones.ts';
 
 const busyMs = 30 * secondMs;
 /** Membership agrees again within some 30 s; then each missing host costs a version, a few seconds each. */
@@ -58,9 +62,12 @@ const run = async (world: World, parts: RingParts): Promise<Outcome> => {
   const settle = settleWatch(world.fail);
   const settled = new Set<HostId>();
   const nodes: Node<LayoutHost>[] = [];
+  const zones = openZones(nodes, shape.fork());
+  const upgradeMs = shape.pick([0, shape.between(0, busyMs)]);
 
   const start = (id: HostId): void => {
     roster.add(id);
+    const raisedMs = upgradeMs + shape.between(0, secondMs);
     const each = node(
       { world, network: net },
       id,
@@ -68,6 +75,8 @@ const run = async (world: World, parts: RingParts): Promise<Outcome> => {
         layoutHost(host, {
           everyone: ids,
           roster: roster.of(id),
+          zone: zones.of(id),
+          formats: formatsAt(() => featureLevels.spreadVoters - Number(world.nowMs() < raisedMs)),
           isFounder: id === founder,
           life: { isFirst: !settled.has(id), ended: async () => void settled.add(id) },
           tokenRing: parts.tokenRing,
@@ -110,7 +119,9 @@ const run = async (world: World, parts: RingParts): Promise<Outcome> => {
       const layout = program?.ring?.describe();
       const members = layout?.members.map((member) => member.hostId) ?? [];
       const wanted = nodes.map((each) => each.id);
-      if (layout?.settled && layout.newest === fork.newest && isSame(members, wanted)) return [];
+      const isPlaced = layout?.members.every(({ hostId, zone }) => zone === zones.of(hostId));
+      if (layout?.settled && layout.newest === fork.newest && isSame(members, wanted) && isPlaced)
+        return zones.faultOf(program.ring.voters()) ?? [];
       return [`${id} has versions ${layout?.oldest} to ${layout?.newest} with ${members.length} members`];
     });
   start(founder);
@@ -141,7 +152,10 @@ const run = async (world: World, parts: RingParts): Promise<Outcome> => {
         faultKinds,
         wished.length > 0 ? random.int(faultKinds.length) : 1 + random.int(faultKinds.length),
       ),
-      harms: Object.fromEntries(Object.entries(wishes).filter(([kind]) => wished.includes(kind))),
+      harms: {
+        ...Object.fromEntries(Object.entries(wishes).filter(([kind]) => wished.includes(kind))),
+        ...(shape.chance(0.5) && zones.harms),
+      },
       everyMs: random.between(0.5, 5) * secondMs,
       lastMs: [50, secondMs, 5 * secondMs],
       storm: { ...fairWeather, lossRate: 0.2, delayMaxMs: 100, straggleRate: 0.05, straggleMs: 2 * secondMs },
