@@ -15,6 +15,7 @@ import type { LayoutDescription } from '../ring/layout-report.ts';
 import { acceptorsMax } from '../ring/limits.ts';
 import { quorumOf } from '../ring/owner-index.ts';
 import { clockFindings } from './clock-findings.ts';
+import { heldZoneFindings } from './held-zone-findings.ts';
 import { clusterWideFindings, hostFindings } from './host-findings.ts';
 import { askStates, type HostStates, known, movingOf, type StateOf } from './host-state.ts';
 import { asHeard, type UpkeepFacts } from './host-view.ts';
@@ -225,6 +226,7 @@ export const healthOf = async (
     ...all.flatMap((member) => memberFindings(view, member)),
     ...replicaFindings(view),
     ...layoutFindings(view),
+    ...heldZoneFindings(layout, nameOf),
     ...formatFindings(all),
     ...clockFindings(states, nameOf),
     ...slowDiskFindings(states, nameOf),

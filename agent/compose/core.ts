@@ -204,7 +204,11 @@ export const openCore = async (node: Node): Promise<Core> => {
       rpc,
       roster,
       discovery: peer.discovery,
-      cluster: { members, formats },
+      cluster: {
+        members,
+        formats,
+        heldHosts: () => ring.describe().heldZones?.flatMap(({ hostIds }) => hostIds) ?? [],
+      },
       isDiskFull: () => isRecordDiskFull(directory, files),
     },
     place,

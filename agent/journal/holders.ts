@@ -52,28 +52,44 @@ export interface Holders {
   refresh(): void;
 }
 
-/** A host holds logs from its first start until it has been unreachable for `holderLostMs`. */
-export const trackHolders = (clock: Pick<Clock, 'monotonicMs'>, members: Members): Holders => {
+/**
+ * A host holds logs from its first start until it has been unreachable for `holderLostMs`. One whose zone the layout
+ * holds stays a holder, unless that would leave a log with a single copy.
+ */
+export const trackHolders = (
+  clock: Pick<Clock, 'monotonicMs'>,
+  members: Members,
+  heldHosts: () => readonly string[] = () => [],
+): Holders => {
   const chosen = new Map<string, readonly HostId[]>();
   let lostAtMs = new Map<HostId, number>();
   let zones: Map<HostId, string> | undefined;
+  let held = new Set<string>();
 
   const currentZones = (): Map<HostId, string> => {
     const nowMs = clock.monotonicMs();
     const all = members.list();
     const lost = all.filter(({ hostId }) => hostId !== members.self && !members.isReachable(hostId));
     lostAtMs = new Map(lost.map(({ hostId }) => [hostId, lostAtMs.get(hostId) ?? nowMs]));
+    const isOverdue = (host: HostId): boolean => nowMs - (lostAtMs.get(host) ?? nowMs) >= holderLostMs;
+    held = new Set(lost.length > 0 ? heldHosts().filter((host) => isOverdue(host as HostId)) : []);
     return new Map(
       all.flatMap(({ hostId, card }) =>
-        card && nowMs - (lostAtMs.get(hostId) ?? nowMs) < holderLostMs ? [[hostId, card.zone]] : [],
+        card && (!isOverdue(hostId) || held.has(hostId)) ? [[hostId, card.zone]] : [],
       ),
     );
+  };
+
+  const choose = (author: HostId, among: ReadonlyMap<HostId, string>): HostId[] => {
+    const holders = chooseHolders(author, among);
+    if (holders.filter((host) => held.has(host)).length <= 1) return holders;
+    return chooseHolders(author, new Map([...among].filter(([host]) => !held.has(host))));
   };
 
   return {
     of(author) {
       zones ??= currentZones();
-      const holders = chosen.get(author) ?? chooseHolders(author as HostId, zones);
+      const holders = chosen.get(author) ?? choose(author as HostId, zones);
       chosen.set(author, holders);
       return holders;
     },

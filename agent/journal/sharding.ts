@@ -18,6 +18,8 @@ import type { LogSet } from './log-set.ts';
 export interface JournalCluster {
   readonly members: Members;
   readonly formats: Pick<Formats, 'has' | 'onChange'>;
+  /** The hosts of zones that are down, and whose replicas the layout does not replace. */
+  readonly heldHosts?: () => readonly string[];
 }
 
 export interface Sharding extends Pick<ClusterLogs, 'withAll'> {
@@ -43,7 +45,7 @@ export const openSharding = (
 ): Sharding => {
   const { runtime, rpc, roster, members, formats, logs, partnersChanged } = world;
   const { chance, clock, log, timers } = runtime;
-  const holders = trackHolders(clock, members);
+  const holders = trackHolders(clock, members, world.heldHosts);
 
   const isLargeEnough = (): boolean => formats.has('journalSharding') && roster.list().length > holdersPerLog;
   let isOn = isLargeEnough();

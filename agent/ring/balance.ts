@@ -16,10 +16,10 @@
 import type { HostId } from '../../proto/ids.ts';
 import type { LayoutMember } from '../../proto/message/layout.ts';
 import { type Assignment, assign, loadsOf } from './assign.ts';
-import { fairShares } from './fair-share.ts';
+import { sharesOf } from './fair-share.ts';
 import type { Partitioning } from './growth.ts';
 import { balanceRoundsMax } from './limits.ts';
-import { parsePlace, spreadCaps } from './zone.ts';
+import { parsePlace } from './zone.ts';
 
 export type Draft = Omit<LayoutMember, 'weight'>;
 
@@ -87,14 +87,7 @@ export const balance = (
 ): Balanced => {
   const sorted = members.toSorted((a, b) => (a.hostId < b.hostId ? -1 : 1));
   const stores = sorted.filter(({ capacityBytes }) => capacityBytes > 0);
-  const places = stores.map(({ zone }) => parsePlace(zone));
-  const copies = Math.min(replicas, stores.length);
-  const shares = fairShares(
-    stores.map(({ capacityBytes }, at) => ({ place: places[at] ?? parsePlace(''), weight: capacityBytes })),
-    copies,
-    2 ** partitionBits,
-    spreadCaps(places, copies),
-  );
+  const shares = sharesOf(stores, replicas, 2 ** partitionBits);
   const capacityBefore = new Map(before.map(({ hostId, capacityBytes }) => [hostId, capacityBytes]));
   const isFresh = stores.map(({ hostId, capacityBytes }) => capacityBefore.get(hostId) !== capacityBytes);
   const weights = firstWeights(stores, before);

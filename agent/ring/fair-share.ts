@@ -3,7 +3,8 @@
  * holds two copies of a partition, no rack or zone more than its cap). What a small host, rack or zone cannot
  * take flows to the others: filling with water, level by level.
  */
-import type { Place, SpreadCaps } from './zone.ts';
+import type { LayoutMember } from '../../proto/message/layout.ts';
+import { type Place, parsePlace, type SpreadCaps, spreadCaps } from './zone.ts';
 
 export interface ShareHost {
   readonly place: Place;
@@ -83,4 +84,16 @@ export const fairShares = (
     });
   });
   return shares;
+};
+
+/** The fair shares of members that store, with as many of the replicas as they can hold. */
+export const sharesOf = (
+  stores: readonly Pick<LayoutMember, 'zone' | 'capacityBytes'>[],
+  replicas: number,
+  partitions: number,
+): number[] => {
+  const hosts = stores.map(({ zone, capacityBytes }) => ({ place: parsePlace(zone), weight: capacityBytes }));
+  const copies = Math.min(replicas, stores.length);
+  const places = hosts.map(({ place }) => place);
+  return fairShares(hosts, copies, partitions, spreadCaps(places, copies));
 };

@@ -10,6 +10,7 @@ import {
   placedOf,
   planGrowth,
 } from './growth.ts';
+import { type ZoneHolds, zoneHolds } from './held-zones.ts';
 import { hasCrowdedVoters, hostIdsOf, replicasFor } from './layout.ts';
 import { drainOf, isDrained, partitionBitsOf, pauseOf, released, replicasOf } from './wishes.ts';
 
@@ -86,8 +87,8 @@ const companyPatience = 3;
 const capacityChangeMin = 0.1;
 const reasonCharsMax = 1024;
 
-const isGone = (host: PlanHost | undefined, settings: PlanSettings): boolean =>
-  !host?.isRostered || (host.deadForMs >= settings.deadRemoveMs && !host.isInMaintenance);
+const isGone = (host: PlanHost | undefined, holds: ZoneHolds, settings: PlanSettings): boolean =>
+  !host?.isRostered || (holds.absentForMs(host) >= settings.deadRemoveMs && !host.isInMaintenance);
 
 /** What a member's card says now, where it matters. */
 const renewed = (member: Draft, host: PlanHost | undefined, settings: PlanSettings): Draft => {
@@ -137,7 +138,8 @@ export const planLayout = (world: PlanWorld, settings: PlanSettings): Plan => {
 
   const before = newest.members.map(bare);
   const memberIds = new Set(before.map(({ hostId }) => hostId));
-  const gone = hostIdsOf(newest).filter((id) => isGone(byId.get(id), settings));
+  const holds = zoneHolds(world, settings);
+  const gone = hostIdsOf(newest).filter((id) => isGone(byId.get(id), holds, settings));
   // An unsettled version is left alone, unless it waits for a host that will not come: then that one only goes.
   const isUrgent = !isSettled && gone.some((id) => blockers.includes(id));
   const isLeaving = (id: HostId): boolean => isDrained(wishes, id) || byId.get(id)?.isOver === true;
@@ -182,11 +184,11 @@ export const planLayout = (world: PlanWorld, settings: PlanSettings): Plan => {
         dueInMs: Math.max(0, settings.joinStableMs - aliveForMs),
       })),
     ...leaving
-      .filter((host) => !host.isInMaintenance)
-      .map(({ hostId, deadForMs }) => ({
-        hostId,
+      .filter((host) => !host.isInMaintenance && holds.absentForMs(host) > 0)
+      .map((host) => ({
+        hostId: host.hostId,
         change: 'leave' as const,
-        dueInMs: settings.deadRemoveMs - deadForMs,
+        dueInMs: settings.deadRemoveMs - holds.absentForMs(host),
       })),
   ];
 

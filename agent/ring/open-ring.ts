@@ -320,6 +320,7 @@ export const openRing = (world: RingWorld, options: RingOptions = {}): OwnRing =
     },
     ...ringOperator({
       ...{ self, log, store, index, wishes, moving, formats, newest, planNext: plan.planNext },
+      heldZones: plan.heldZones,
       clock: runtime.clock,
       history: () => keeper.history,
       hostInMaintenance: () => hostInMaintenance(),

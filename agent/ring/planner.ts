@@ -1,9 +1,11 @@
 /** From what this host sees to a version that is proposed: collects the facts, lets the plan decide, adds the weights. */
 import type { HostId } from '../../proto/ids.ts';
 import type { Layout } from '../../proto/message/layout.ts';
+import type { HeldZone } from '../../proto/rest/cluster/layout.ts';
 import type { Members, Vitals } from '../membership/port.ts';
 import type { Log, Runtime } from '../runtime/ports.ts';
 import { weighDraft } from './draft-weights.ts';
+import { zoneHolds } from './held-zones.ts';
 import { hostIdsOf, isMember, nextLayout } from './layout.ts';
 import { type History, waitedFor } from './layout-history.ts';
 import { type Plan, type PlanHost, planLayout } from './layout-plan.ts';
@@ -112,6 +114,8 @@ export const planner = (world: PlannerWorld, settings: RingSettings) => {
 
   return {
     planNext,
+    heldZones: (newest: Layout): HeldZone[] =>
+      zoneHolds({ newest, hosts: hostsOf(newest), wishes: world.wishes.held }, settings).held,
     /** Proposes what is due, when it is this host's turn. Is anything due, or will it be as time passes? */
     look(newest: Layout): boolean {
       if (isSettlingWell()) {

@@ -2,6 +2,7 @@
 import { ShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
 import type { Layout } from '../../proto/message/layout.ts';
+import type { HeldZone } from '../../proto/rest/cluster/layout.ts';
 import { coalesce } from '../base/coalesce.ts';
 import type { Formats } from '../membership/formats.ts';
 import { majorityOf, type Voters } from '../register/voters.ts';
@@ -96,6 +97,7 @@ export const ringOperator = (world: {
   history(): History;
   newest(): Layout | undefined;
   planNext(newest: Layout): Plan;
+  heldZones(newest: Layout): HeldZone[];
   hostInMaintenance(): HostId | undefined;
   /** Takes a version over without votes; false when another one came first. */
   impose(layout: Layout): Promise<boolean>;
@@ -159,7 +161,11 @@ export const ringOperator = (world: {
       const short = allSets().filter(({ owners, quorum }) => owners.filter(isUp).length < quorum);
       return [...new Set(short.flatMap(({ owners }) => owners))].filter((host) => !isUp(host));
     },
-    describe: () => reportLayout(world.history(), index, wishes.held, world.moving.now),
+    describe() {
+      const newest = world.newest();
+      const heldZones = newest ? world.heldZones(newest) : [];
+      return { ...reportLayout(world.history(), index, wishes.held, world.moving.now), heldZones };
+    },
     voters() {
       const newest = world.newest();
       return majorityOf(newest ? acceptorsOf(newest) : []);

@@ -28,6 +28,10 @@ const showLayout = async (command: Command): Promise<void> => {
   if (layout.partitionsPlaced < layout.partitionsWanted)
     say(`growing to ${layout.partitionsWanted} partitions: ${layout.partitionsPlaced} are placed`);
   if (layout.paused) say(`paused by ${layout.paused.by} at ${time(layout.paused.atMs)}`);
+  for (const { zone, reason } of layout.heldZones ?? [])
+    say(
+      `zone ${zone} is down and stays: dropping it would ${reason === 'fills' ? 'fill other hosts' : "double other hosts' data"}`,
+    );
   const moving = movingLine(layout);
   if (moving) say(moving);
   const progress = new Map(layout.progress.map((entry) => [entry.hostId, entry]));

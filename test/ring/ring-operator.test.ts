@@ -32,6 +32,7 @@ const open = (live, more = {}) => {
     history: () => history,
     newest: () => live.at(-1),
     hostInMaintenance() {},
+    heldZones: () => [],
     agreeSoon() {},
     impose: (layout) => live.push(layout) > 0,
   };
@@ -62,6 +63,7 @@ test('the report has the loads of the newest version, and the progress of all li
     ],
     settled: false,
     paused: { by: 'ada', atMs: 5 },
+    heldZones: [],
     moving: null,
   });
 });

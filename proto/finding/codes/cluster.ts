@@ -35,6 +35,10 @@ export const clusterCodes = {
     'The loss of one zone would leave data without a quorum. This is advice, and health stays green',
     'To survive the loss of a zone, put hosts with storage into three zones or more.',
   ),
+  ZONE_HELD: warning(
+    'A whole zone is down, and stays in the layout because replacing its replicas would fill other hosts or double their data',
+    'Start its hosts. If they are lost, add hosts or make room, and then remove each with "shoal host remove".',
+  ),
   ERASURE_CODE_CROWDED: warning('An erasure code needs more hosts than there are', 'Invite another host.'),
 
   HOST_DEAD: warning('A host has stopped answering', startHost),

@@ -18,6 +18,16 @@ const Moving = Type.Object({
   secondsLeft: Type.Union([Type.Number(), Type.Null()]),
 });
 
+/** A zone that is down, and that stays in the layout until it is back or an operator removes its hosts. */
+const HeldZone = Type.Object({
+  zone: Type.String(),
+  hostIds: Type.Array(Type.String()),
+  /** What dropping the zone would do to the survivors named here: double their data, or fill their disks. */
+  reason: Type.Union([Type.Literal('doubles'), Type.Literal('fills')]),
+  survivorIds: Type.Array(Type.String()),
+});
+export type HeldZone = Static<typeof HeldZone>;
+
 export const Layout = Type.Object({
   newest: Type.Number(),
   oldest: Type.Number(),
@@ -38,6 +48,8 @@ export const Layout = Type.Object({
   settled: Type.Boolean(),
   /** Who paused it, and when; null while it runs. */
   paused: Type.Union([Type.Object({ by: Type.String(), atMs: Type.Number() }), Type.Null()]),
+  /** Absent before 0.12.0. */
+  heldZones: Type.Optional(Type.Array(HeldZone)),
   /** Over all hosts that could be asked; null: nothing is being copied, or no host can tell yet. */
   moving: Type.Union([Moving, Type.Null()]),
 });

@@ -7,6 +7,7 @@ import type { Ring, Syncer } from '../../../agent/ring/port.ts';
 import { rehearsalSettings } from '../../../agent/ring/settings.ts';
 import { sub } from '../../../agent/store/namespace.ts';
 import type { HostId } from '../../../proto/ids.ts';
+import { secondMs } from '../../../proto/units.ts';
 import { fakeSigner } from '../../fake/signer.ts';
 import { simKeyValue } from '../key-value.ts';
 import { liveRoster } from '../live-roster.ts';
@@ -37,6 +38,9 @@ export interface LayoutHostOptions {
   /** Called after each change of the live versions. */
   changed(ring: OwnRing): void;
 }
+
+/** Longer than any fault of the nemesis. */
+export const deadRemoveMs = 45 * secondMs;
 
 export const cardOf = (id: HostId, zone: string): MemberCard => ({
   name: id.slice(-4),
@@ -73,7 +77,7 @@ export const layoutHost = (host: Host, options: LayoutHostOptions): LayoutHost =
       { ...world, members, formats: options.formats },
       {
         ...rehearsalSettings,
-        ...{ partitionBits: 3, startWaitMs: 0, partitionsPerHostMin: 1, isFounder, life },
+        ...{ partitionBits: 3, startWaitMs: 0, partitionsPerHostMin: 1, deadRemoveMs, isFounder, life },
       },
     );
     tokens = openTokens({

@@ -5,6 +5,7 @@
  * sets that ride on the layouts is in every later read, whatever layout the reader and the writer went by. Once all is mended,
  * all must settle on one layout that has everyone in it. Hosts are in unequal zones, which go down whole, and the cluster
  * is upgraded meanwhile: all hosts agree on the voters of each version, and those of the last one are spread over the zones.
+ * A zone whose loss would double the data of others stays in the layout, however far apart its hosts go and come back.
  */
 import { featureLevels } from '../../../agent/membership/features.ts';
 import { formatsAt } from '../../../agent/membership/formats.ts';
@@ -22,7 +23,7 @@ import { fairWeather, network, patchy, type Weather } from '../network.ts';
 import { type Node, node } from '../node.ts';
 import { operatorHarms } from '../operator.ts';
 import { prng } from '../prng.ts';
-import { type LayoutHost, layoutHost } from '../program/layout-host.ts';
+import { deadRemoveMs, type LayoutHost, layoutHost } from '../program/layout-host.ts';
 import type { Outcome, Scenario } from '../scenario.ts';
 import { shellRuntime } from '../shell-runtime.ts';
 import type { World } from '../world.ts';
@@ -43,6 +44,30 @@ export interface RingParts {
   tokenRing(ring: Ring): Ring;
 }
 export const soundParts: RingParts = { syncer: (syncer) => syncer, tokenRing: (ring) => ring };
+
+/** Three hosts are left in two zones, so two that shared a replica would each hold a whole one. */
+const loseZone = async (world, nodes, zones): Promise<string | undefined> => {
+  const victims = zones.length === 3 && zones.find(({ length }) => nodes.length - length === 3);
+  if (!victims) return undefined;
+  world.fault('held zone');
+  const { ring } = nodes.find((each) => !victims.includes(each)).program;
+  const { newest } = ring;
+  for (const [act, heldZones] of [
+    ['crash', 1],
+    ['start', 0],
+  ]) {
+    for (const victim of victims) {
+      victim[act]();
+      await world.run(world.nowMs() + world.random.between(1, 15) * secondMs);
+    }
+    await world.run(world.nowMs() + deadRemoveMs + 15 * secondMs);
+    if (ring.history().some(({ version, hosts }) => version > newest && hosts < nodes.length))
+      return 'a zone that was down has left the layout';
+    if (ring.describe().heldZones.length !== heldZones)
+      return `not ${heldZones} zones are held after the ${act}`;
+  }
+  return undefined;
+};
 
 const run = async (world: World, parts: RingParts): Promise<Outcome> => {
   const { random } = world;
@@ -201,7 +226,7 @@ const run = async (world: World, parts: RingParts): Promise<Outcome> => {
       }
       if (!answer) return done(`${id} cannot read partition ${partition}`);
     }
-  return done();
+  return done(await loseZone(world, nodes, zones.byZone()));
 };
 
 const isSame = (some: readonly HostId[], others: readonly HostId[]): boolean =>
