@@ -2,10 +2,10 @@
  * The zones that are down and must not leave the layout by themselves. A zone mostly comes back with its disks, and
  * copying all that it held can harm the others more than its absence does. Pure.
  */
-import type { Layout, LayoutMember } from '../../proto/message/layout.ts';
+import type { Layout, LayoutMember, Wishes } from '../../proto/message/layout.ts';
 import type { HeldZone } from '../../proto/rest/cluster/layout.ts';
 import { sharesOf } from './fair-share.ts';
-import type { PlanHost, PlanSettings, PlanWorld } from './layout-plan.ts';
+import type { PlanHost } from './plan-host.ts';
 import { isDrained } from './wishes.ts';
 import { parsePlace } from './zone.ts';
 
@@ -56,8 +56,8 @@ const upForMs = (zone: readonly LayoutMember[], hosts: Hosts): number => {
 };
 
 export const zoneHolds = (
-  world: Pick<PlanWorld, 'newest' | 'hosts' | 'wishes'>,
-  { deadRemoveMs }: Pick<PlanSettings, 'deadRemoveMs'>,
+  world: { readonly newest: Layout; readonly hosts: readonly PlanHost[]; readonly wishes: Wishes },
+  { deadRemoveMs }: { readonly deadRemoveMs: number },
 ): ZoneHolds => {
   if (world.hosts.every(({ deadForMs }) => deadForMs === 0)) return { held: [], absentForMs: () => 0 };
   const { newest, wishes } = world;

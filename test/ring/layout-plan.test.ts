@@ -1,5 +1,6 @@
 import test from 'ava';
-import { type PlanHost, type PlanWorld, planLayout } from '../../agent/ring/layout-plan.ts';
+import { type PlanWorld, planLayout } from '../../agent/ring/layout-plan.ts';
+import type { PlanHost } from '../../agent/ring/plan-host.ts';
 import type { HostId } from '../../proto/ids.ts';
 import { hostId } from '../membership/fake-network.ts';
 import { firstLayout, layoutAfter, memberOf } from './make.ts';
