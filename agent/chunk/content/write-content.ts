@@ -27,7 +27,7 @@ import {
 import type { BufferPool } from '../pacing/buffer-pool.ts';
 import { gate } from '../pacing/gate.ts';
 import { type Content, contentLength, type Piece, type WriteOptions, type Written } from '../port.ts';
-import { stripeIdOfHash } from '../stripe/name.ts';
+import { codeOf, stripeIdOfHash } from '../stripe/name.ts';
 import { cut } from './cut.ts';
 import { toStoredForm } from './stored-form.ts';
 import { uploadBuffers } from './upload-buffers.ts';
@@ -100,8 +100,10 @@ export const contentWriter = ({
       };
       const referring = refer();
       pending.add(referring);
+      // A stripe at its quorum survives the loss of one host, but needs all its fragments for that of a zone.
+      const wantsEveryCopy = options.wantsEveryCopy || codeOf(id) !== undefined;
       const putNow = (): Promise<void> =>
-        kept.put(id, bytes, stop.signal, referring, letGo, options.wantsEveryCopy, diskClass ?? 'hdd');
+        kept.put(id, bytes, stop.signal, referring, letGo, wantsEveryCopy, diskClass ?? 'hdd');
       // Bytes that follow their reference save a request to each owner. On a busy host that is worth more than the wait.
       const isBusy = chunksInFlightMax - places.free > uploadChunksInFlightMax;
       const put = isBusy ? referring.then(putNow) : putNow();

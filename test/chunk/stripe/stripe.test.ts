@@ -87,6 +87,15 @@ test('stripes: a write with one host down stands, and the host is told what it m
   t.true(bytes.equals(await collect(cluster.host(4).chunks.content.read(content))));
 });
 
+test('stripes: a write waits for its last fragment, so that it survives a zone of two hosts at once', async (t) => {
+  await using cluster = await startCluster(6);
+  cluster.bulkHook = async (to) => (to === ids(cluster)[5] ? steadyTimers.sleep(500) : undefined);
+  const { bytes, content } = await upload(cluster, oneStripe);
+  t.deepEqual(await counts(cluster), Array(6).fill(1));
+  for (const lost of [0, 1]) cluster.setDown(lost, true);
+  t.true(bytes.equals(await collect(cluster.host(2).chunks.content.read(content))));
+});
+
 test('stripes: a write with two hosts down is refused, and leaves no reference', async (t) => {
   await using cluster = await startCluster(6, { settings: { collectGraceMs: 50, collectEveryMs: 100 } });
   cluster.setDown(4, true);
