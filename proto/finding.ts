@@ -48,7 +48,9 @@ export const isAdvice = ({ code }: Finding): boolean =>
     'KERNEL_OUTDATED',
     'OVERLAY_FRAGMENTED',
     'QEMU_OUTDATED',
+    'STORAGE_LIMITED',
     'ZONE_NEEDED_FOR_QUORUM',
+    'ZONE_NEEDED_TO_UNLOCK',
   ].includes(code);
 
 /** False for a code of a newer release: the old one could not have reported it, so the condition may be old. */

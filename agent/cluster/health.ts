@@ -3,6 +3,7 @@
  * the reports of all reachable hosts. A host that does not report is a finding. No quorum is needed.
  */
 
+import { asShoalError, isTransient } from '../../proto/error.ts';
 import type { FindingCode } from '../../proto/finding/codes.ts';
 import { type Finding, finding, hostSubject, isAdvice, type Subject } from '../../proto/finding.ts';
 import type { HostId } from '../../proto/ids.ts';
@@ -12,75 +13,42 @@ import { formatFindings } from '../membership/format-findings.ts';
 import type { Member, Members } from '../membership/port.ts';
 import { growthFillMax } from '../ring/growth.ts';
 import type { LayoutDescription } from '../ring/layout-report.ts';
-import { acceptorsMax } from '../ring/limits.ts';
-import { quorumOf } from '../ring/owner-index.ts';
+import { capacityFindings } from './capacity-findings.ts';
 import { clockFindings } from './clock-findings.ts';
 import { heldZoneFindings } from './held-zone-findings.ts';
 import { clusterWideFindings, hostFindings } from './host-findings.ts';
 import { askStates, type HostStates, known, movingOf, type StateOf } from './host-state.ts';
 import { asHeard, type UpkeepFacts } from './host-view.ts';
 import { waitMsMin } from './limits.ts';
-import { type LayoutSight, nextFailureFindings } from './next-failure.ts';
+import { hasRooms, nextFailureFindings, type Outlook, zonesOf } from './loss/next-failure.ts';
+import { presentFailureFindings, wayOut } from './loss/present-failure.ts';
+import { unlockQuorum } from './loss/quorums.ts';
+import type { AskRoom } from './loss/room-survey.ts';
+import { awayIn, lossOf, ofKind, type Quorum, type Stranded } from './loss/without.ts';
 import { removalCosts } from './removal-costs.ts';
 import { slowDiskFindings } from './slow-disks.ts';
 import { lateIn, waitingFindings } from './waiting-findings.ts';
 import { nameList, plural, spanText, withHostNames } from './wording.ts';
 
 /** What the host that is asked knows by itself. */
-export interface Facts extends Partial<UpkeepFacts>, Pick<LayoutSight, 'ownerSets'> {
+export interface Facts extends Partial<UpkeepFacts> {
+  readonly quorums: readonly Quorum[];
   /** Time since the newest layout was agreed. */
   readonly settlesForMs: number;
-  /** Hosts that are down and leave a partition without a quorum, also in an older live layout. */
-  readonly absentOwners?: readonly HostId[];
   /** Hosts whose membership has expired, but which the live layouts still need. */
   readonly overstaying: readonly { readonly hostId: HostId; readonly why: string }[];
 }
 
-interface View extends Facts {
+interface HealthParts extends StateOf {
+  readonly askRoom: AskRoom;
+}
+
+interface View extends Facts, Outlook {
   readonly members: Members;
-  readonly layout: LayoutDescription;
   readonly states: HostStates;
-  nameOf(hostId: HostId): string;
 }
 
 const theLayout: Subject = { type: 'layout' };
-const wayOut = 'Start the hosts that are down, or remove lost hosts with "shoal host remove --force NAME"';
-
-/** Any `replicas` members may own a partition together, so the number of unavailable members decides. */
-const quorumFindings = ({ members, layout, states, absentOwners = [], nameOf }: View): Finding[] => {
-  if (layout.newest === 0)
-    return [
-      finding('LAYOUT_MISSING', 'This host has not received a layout from the other hosts yet', theLayout),
-    ];
-  // A lone survivor has nobody to confirm a suspicion, and takes long to declare a host dead.
-  const isDown = (hostId: HostId): boolean =>
-    !members.isReachable(hostId) || (members.get(hostId)?.state === 'suspect' && !states.get(hostId));
-  const cannotStore = (hostId: HostId): boolean =>
-    states.get(hostId)?.isWhole === false ||
-    states.get(hostId)?.checks?.some(({ reason }) => reason === 'METADATA_UNWRITABLE') === true;
-  const unavailable = layout.members
-    .filter(({ hostId }) => isDown(hostId) || cannotStore(hostId))
-    .map(({ hostId }) => hostId);
-  if (absentOwners.length === 0 && unavailable.length <= layout.replicas - quorumOf(layout.replicas))
-    return [];
-  const names = nameList([...new Set([...unavailable, ...absentOwners])].map(nameOf));
-  return [finding('QUORUM_LOST', `Some data may have no quorum without ${names}. ${wayOut}`)];
-};
-
-/** A host that lost its disk recovers its layout votes from the other voters (agent/ring/rebirth.ts). */
-const voterFindings = ({ members, layout, states }: View): Finding[] => {
-  const voters = Math.min(layout.members.length, acceptorsMax);
-  const recovering = layout.members.filter(({ hostId }) => states.get(hostId)?.isVoter === false).length;
-  const down = layout.members.filter(({ hostId }) => !members.isReachable(hostId)).length;
-  if (recovering === 0 || recovering + down <= Math.floor(voters / 2)) return [];
-  return [
-    finding(
-      'LAYOUT_VOTERS_LOST',
-      `The layout cannot change: too few of its ${voters} voters are left (${recovering} with a lost disk, ${down} down). ${wayOut}`,
-      theLayout,
-    ),
-  ];
-};
 
 type Verdict = readonly [FindingCode, string];
 
@@ -148,7 +116,9 @@ const replicaFindings = ({ members, layout }: View): Finding[] => {
   ];
 };
 
-const rebalancingFinding = ({ layout, states, settlesForMs, absentOwners = [], nameOf }: View): Finding => {
+const rebalancingFinding = ({ members, layout, states, settlesForMs, without, nameOf }: View): Finding => {
+  const isDown = (host: HostId): boolean => !members.isReachable(host);
+  const absentOwners = awayIn(ofKind(without(isDown).stopped, 'partition'), isDown);
   if (absentOwners.length > 0)
     return finding(
       'REBALANCING_STALLED',
@@ -207,22 +177,48 @@ const layoutFindings = (view: View): Finding[] => {
   return findings;
 };
 
+/** Only while all hosts answer: an outage is yellow anyway, and may leave the survey without a quorum. */
+const roomOf = async (
+  { askRoom }: HealthParts,
+  zones: Outlook['zones'],
+  states: HostStates,
+): Promise<{ readonly stranded?: Stranded; readonly unknown?: Finding }> => {
+  if (!hasRooms(zones) || [...zones.values()].flat().some((host) => !states.get(host))) return {};
+  try {
+    return { stranded: await askRoom(states) };
+  } catch (error) {
+    if (!isTransient(error)) throw error;
+    const text = `The room for the servers of a failed zone is not known: ${asShoalError(error).message}`;
+    return { unknown: finding('ZONE_ROOM_UNKNOWN', text) };
+  }
+};
+
 export const healthOf = async (
-  parts: StateOf,
+  parts: HealthParts,
   members: Members,
   layout: LayoutDescription,
-  facts: Facts = { settlesForMs: 0, overstaying: [] },
+  facts: Facts,
 ): Promise<Health> => {
   const states = await askStates(parts, members);
-  const nameOf = (hostId: HostId): string => members.get(hostId)?.name ?? hostId;
-  const view: View = { ...facts, members, layout, states, nameOf };
+  const nameOf = (hostId: string): string => members.get(hostId as HostId)?.name ?? hostId;
+  const zones = zonesOf(members.list(), layout);
+  const { stranded, unknown = [] } = await roomOf(parts, zones, states);
+  const unlocks = [...states].flatMap(([host, state]) =>
+    state?.unlockPeers ? unlockQuorum(host, state.unlockPeers) : [],
+  );
+  const without = lossOf([...facts.quorums, ...unlocks], stranded);
+  const view: View = { ...facts, members, layout, states, zones, without, nameOf };
   const heard = known(states).flatMap((state) => state.heard ?? []);
   const all = members.list().map((member) => asHeard(member, heard));
-  const clusterWide = [...nextFailureFindings(view), ...clusterWideFindings(states)];
+  const clusterWide = [
+    ...nextFailureFindings(view),
+    unknown,
+    ...capacityFindings(all, layout),
+    ...clusterWideFindings(states),
+  ].flat();
   // The worst come first.
   const listed = [
-    ...voterFindings(view),
-    ...quorumFindings(view),
+    ...presentFailureFindings(view),
     ...all.flatMap((member) => memberFindings(view, member)),
     ...replicaFindings(view),
     ...layoutFindings(view),

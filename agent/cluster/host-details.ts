@@ -13,9 +13,9 @@ import type { KernelLink } from '../fabric/spec/kernel-link.ts';
 import type { Api } from '../http/frame.ts';
 import type { Member, Members } from '../membership/port.ts';
 import type { Rpc } from '../peer/port.ts';
+import { findHost } from './find-host.ts';
 import { lastLines, ownLog } from './host-log.ts';
 import { healthAskMs, hostDetailAskMs } from './limits.ts';
-import { findHost } from './serve-hosts.ts';
 
 const answers = {
   interfaces: Type.Array(HostInterface),

@@ -10,15 +10,16 @@ import { type HostUpkeep, maintenanceConflict } from '../compute/port.ts';
 import type { Member, Members } from '../membership/port.ts';
 import type { RingOperator } from '../ring/ring-operator.ts';
 import type { Timers } from '../runtime/ports.ts';
-import { type CodeInUse, failuresTolerated } from './removal-costs.ts';
+import { whyNeeded } from './loss/spare.ts';
+import { lossOf, type Quorum } from './loss/without.ts';
 import { plural, shortList } from './wording.ts';
 
 export interface MaintenanceParts {
   readonly members: Members;
-  readonly layout: Pick<RingOperator, 'describe' | 'needOf'>;
+  readonly layout: Pick<RingOperator, 'describe'>;
   readonly maintenance: HostUpkeep;
   readonly timers: Pick<Timers, 'sleep'>;
-  codesInUse(): readonly CodeInUse[];
+  quorums(): readonly Quorum[];
   askHealth(): Promise<Health>;
 }
 
@@ -93,13 +94,10 @@ export const whyUnwell = async (
   }
 };
 
-const whyNeeded = ({ members, layout, codesInUse }: MaintenanceParts, hostId: HostId): string | undefined => {
-  const need = layout.needOf(hostId, (other) => other !== hostId && members.isReachable(other));
-  if (need) return `the cluster has no quorum without it (${need})`;
-  const storing = layout.describe().members.filter(({ capacityBytes }) => capacityBytes > 0);
-  if (!storing.some((member) => member.hostId === hostId)) return undefined;
-  const code = codesInUse().find((one) => failuresTolerated(one, storing.length) === 0);
-  return code && `data with erasure code ${code.name} cannot be read without it`;
+/** A host in maintenance that is still up does not count as away: a stopped reboot of all hosts ends its maintenance before the next. */
+const whyNotSpare = ({ members, quorums }: MaintenanceParts, hostId: HostId): string | undefined => {
+  const need = whyNeeded(lossOf(quorums()), hostId, (other) => !members.isReachable(other));
+  return need && `the cluster has no quorum without it (${need})`;
 };
 
 const whyNoRoom = async (
@@ -120,7 +118,7 @@ export const whyStuck = async (parts: MaintenanceParts, hostId: HostId): Promise
   const pinned = await parts.maintenance.pinnedOn(hostId);
   const names = shortList(pinned.map(({ name, reason }) => `${JSON.stringify(name)} (${reason})`));
   return [
-    whyNeeded(parts, hostId) ?? (await whyNoRoom(parts, hostId)),
+    whyNotSpare(parts, hostId) ?? (await whyNoRoom(parts, hostId)),
     pinned.length > 0 ? `these running servers cannot move: ${names}` : undefined,
   ].filter((why) => why !== undefined);
 };
@@ -140,7 +138,7 @@ export const beginMaintenance = async (
   if (!(await hasBegun())) {
     const why =
       (await whyUnwell(parts, hostId, looksMax)) ??
-      whyNeeded(parts, hostId) ??
+      whyNotSpare(parts, hostId) ??
       (await whyNoRoom(parts, hostId));
     // A maintenance that began during these checks makes them fail, and is then the real reason.
     if (why && !(await hasBegun()))
@@ -165,6 +163,6 @@ export const movesOf = async (parts: MaintenanceParts, hostId: HostId): Promise<
   if (isMoving || parts.maintenance.current()?.hostId !== hostId || !parts.members.isReachable(hostId))
     return moves;
   const hazard =
-    (await whyUnwell(parts, hostId, 1)) ?? whyNeeded(parts, hostId) ?? (await whyLocked(parts, hostId));
+    (await whyUnwell(parts, hostId, 1)) ?? whyNotSpare(parts, hostId) ?? (await whyLocked(parts, hostId));
   return hazard ? { ...moves, hazard } : moves;
 };

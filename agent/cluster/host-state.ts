@@ -3,6 +3,7 @@ import type { CheckResult } from '../../proto/finding.ts';
 import type { HostId } from '../../proto/ids.ts';
 import type { Members } from '../membership/port.ts';
 import type { Rpc } from '../peer/port.ts';
+import type { Voters } from '../register/voters.ts';
 import type { Moving } from '../ring/moving.ts';
 import type { DataSize } from '../ring/port.ts';
 import { healthAskMs } from './limits.ts';
@@ -47,6 +48,8 @@ export interface HostState {
   readonly chunkWrites?: readonly ChunkWriteTime[];
   /** Hosts that answer its small packets, but not its large ones. Older agents send none. */
   readonly heard?: readonly string[];
+  /** The peers that unlock it at boot, and how many it needs. Absent if none do, and from older agents. */
+  readonly unlockPeers?: Voters | undefined;
   /** What stands still here. Absent: an agent that does not say. */
   readonly waits?: Waits;
   /** What the health checks of its other modules report. Older agents send none. */
@@ -121,6 +124,9 @@ const isCheck = (value: unknown): boolean =>
   isRecord(value.subject) &&
   isTexts([value.code, value.reason ?? '', value.severity, value.text, value.nextStep, value.subject.type]);
 
+const isVoters = (value: unknown): boolean =>
+  isRecord(value) && isTexts(value.hosts) && Number.isFinite(value.quorum);
+
 const isWriteTime = (value: unknown): boolean =>
   isRecord(value) && typeof value.directory === 'string' && Number.isFinite(value.writeMs);
 
@@ -139,6 +145,7 @@ const isState = (value: unknown): value is HostState =>
   (value.disksFull === undefined || isTexts(value.disksFull)) &&
   (value.codesCrowded === undefined || isTexts(value.codesCrowded)) &&
   (value.heard === undefined || isTexts(value.heard)) &&
+  (value.unlockPeers === undefined || isVoters(value.unlockPeers)) &&
   (value.findings === undefined || isTexts(value.findings)) &&
   (value.checks === undefined || (Array.isArray(value.checks) && value.checks.every(isCheck))) &&
   (value.waits === undefined || isWaits(value.waits)) &&

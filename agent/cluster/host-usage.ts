@@ -4,8 +4,8 @@ import { usageRoutes } from '../../proto/rest/cluster/usage.ts';
 import { secondMs } from '../../proto/units.ts';
 import { openUsageHistory, type UsageReading, usagePeriodMs } from '../flow/usage-history.ts';
 import { type Reconciler, startReconciler } from '../runtime/reconciler.ts';
+import { findHost } from './find-host.ts';
 import { type LiveUsageParts, serveLiveUsage } from './live-usage.ts';
-import { findHost } from './serve-hosts.ts';
 
 const askTimeoutMs = 5 * secondMs;
 

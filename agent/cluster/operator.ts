@@ -6,7 +6,8 @@ import { clusterRoutes } from '../../proto/rest/cluster.ts';
 import type { OwnRoster } from '../peer/roster/roster.ts';
 import { type EventsOf, listEvents } from './events.ts';
 import { type Facts, healthOf } from './health.ts';
-import type { StateOf } from './host-state.ts';
+import { whyNeeded } from './loss/spare.ts';
+import { lossOf } from './loss/without.ts';
 import { type HostParts, serveHosts, upkeepFacts } from './serve-hosts.ts';
 import { serveLayout } from './serve-layout.ts';
 import { serveUpkeep, type UpkeepOf } from './upkeep.ts';
@@ -14,7 +15,6 @@ import { serveUpkeep, type UpkeepOf } from './upkeep.ts';
 export interface OperatorParts extends Omit<HostParts, 'askHealth'> {
   readonly roster: HostParts['roster'] & Pick<OwnRoster, 'list' | 'isOver'>;
   readonly events: EventsOf;
-  readonly health: StateOf;
   readonly upkeep: UpkeepOf;
   /** Has the agent all that it needs to answer for the cluster? */
   isReady(): boolean;
@@ -25,17 +25,19 @@ export const serveOperator = (parts: OperatorParts): HostParts['askHealth'] => {
   const { http, members, layout, roster } = parts;
   const facts = (): Facts => {
     const [newest] = layout.history();
+    const quorums = parts.quorums();
     const rostered = roster.list().map(({ hostId }) => hostId);
     return {
       ...upkeepFacts(parts),
-      absentOwners: layout.absentOwners((host) => members.isReachable(host)),
-      ownerSets: layout.ownerSetsOfAll(),
+      quorums,
       settlesForMs: newest ? Math.max(0, parts.clock.wallMs() - newest.atMs) : 0,
       overstaying: rostered.filter(roster.isOver).map((hostId) => ({
         hostId,
         why:
-          layout.needOf(hostId, (host) => host !== hostId && rostered.includes(host)) ??
-          'its removal is under way',
+          whyNeeded(lossOf(quorums), hostId, (host) => !rostered.includes(host)) ??
+          (members.list().every((other) => members.isReachable(other.hostId))
+            ? 'its removal is under way'
+            : 'it may have writes that only hosts which are down have too'),
       })),
     };
   };

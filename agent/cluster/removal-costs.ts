@@ -3,14 +3,9 @@ import type { HostId } from '../../proto/ids.ts';
 import type { Members } from '../membership/port.ts';
 import type { LayoutDescription } from '../ring/layout-report.ts';
 import { quorumOf } from '../ring/owner-index.ts';
+import { parsePlace } from '../ring/zone.ts';
+import type { CodeInUse } from './loss/quorums.ts';
 import { nameList, plural } from './wording.ts';
-
-/** An erasure code that stored data uses. */
-export interface CodeInUse {
-  readonly name: string;
-  readonly data: number;
-  readonly parity: number;
-}
 
 export interface CostFacts {
   readonly members: Pick<Members, 'get'>;
@@ -45,7 +40,7 @@ export const removalCosts = ({ members, layout, codes }: CostFacts, hostId: Host
 
   const replicas = Math.min(layout.replicas, after.length);
   const zonesUsed = (hosts: typeof before): number =>
-    Math.min(replicas, new Set(hosts.map(({ zone }) => zone)).size);
+    Math.min(replicas, new Set(hosts.map(({ zone }) => parsePlace(zone).zone)).size);
   return [
     replicas < layout.replicas &&
       `${removing} leaves ${plural(replicas, 'replica')} instead of ${layout.replicas}, which ${toleranceText(replicas - quorumOf(replicas))}`,

@@ -6,7 +6,7 @@ import type { Compute } from '../compute/port.ts';
 import type { Api } from '../http/frame.ts';
 import type { Formats } from '../membership/formats.ts';
 import { type AskParts, askHost } from './ask-host.ts';
-import { findHost } from './serve-hosts.ts';
+import { findHost } from './find-host.ts';
 
 const Withdrawal = Type.Object({ address: Type.String() });
 const Offer = Type.Object({ address: Type.String(), name: Type.String() });

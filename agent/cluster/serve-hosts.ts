@@ -1,43 +1,40 @@
 /** Hosts in the operator API: list, show, rename, drain, maintain, expire and remove. */
 
-import { asShoalError, hasCode, ShoalError } from '../../proto/error.ts';
+import { ShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
-import type { Host, HostServer } from '../../proto/rest/cluster/host.ts';
+import type { Host } from '../../proto/rest/cluster/host.ts';
 import { clusterRoutes } from '../../proto/rest/cluster.ts';
 import type { Api } from '../http/frame.ts';
 import { actorOf, principalOf } from '../http/port.ts';
 import type { Formats } from '../membership/formats.ts';
-import type { Member, Members } from '../membership/port.ts';
+import type { Member } from '../membership/port.ts';
 import type { RosterChanges } from '../peer/roster/roster-changes.ts';
-import type { RingOperator } from '../ring/ring-operator.ts';
 import { latestMs } from '../runtime/deletion.ts';
 import type { Clock } from '../runtime/ports.ts';
+import { findHost } from './find-host.ts';
 import type { DirectoriesOf } from './host-directories.ts';
 import { beginMaintenance, type MaintenanceParts, movesOf } from './host-maintenance.ts';
 import type { SystemOf } from './host-system.ts';
 import { asHeard, hostView, type UpkeepFacts } from './host-view.ts';
+import type { CodeInUse } from './loss/quorums.ts';
 import { explainQuorum } from './quorum-advice.ts';
-import { plural, shortList } from './wording.ts';
+import { removalHazards } from './removal-hazards.ts';
+import { forceHostOut, type RemovalParts, removeHost } from './remove-host.ts';
 
-export interface HostParts extends MaintenanceParts {
+export interface HostParts extends RemovalParts, Pick<MaintenanceParts, 'askHealth'> {
   readonly http: Api;
-  readonly layout: RingOperator;
   readonly roster: Pick<RosterChanges, 'remove' | 'rename' | 'expire'>;
   readonly formats: Pick<Formats, 'require'>;
   readonly clock: Pick<Clock, 'wallMs'>;
+  codesInUse(): readonly CodeInUse[];
   storageAddressOf(hostId: HostId): string | undefined;
   apiAddressOf(hostId: HostId): string | undefined;
   /** Hosts that answer only small packets. */
   heard(): readonly HostId[];
   readonly directoriesOf: DirectoriesOf;
   readonly systemOf: SystemOf;
-  /** Also for a host that is down. Throws QUORUM_MISSED. */
-  serversOn(hostId: HostId): Promise<readonly HostServer[]>;
   listProjects(): Promise<readonly { readonly id: string; readonly name: string }[]>;
 }
-
-/** How long a removal waits for a drained host to hand over its replica, before it asks to be repeated. */
-const [releaseLooksMax, releaseLookMs] = [40, 500];
 
 export const upkeepFacts = ({
   layout,
@@ -48,109 +45,6 @@ export const upkeepFacts = ({
   maintenance: maintenance.current(),
   codes: codesInUse(),
 });
-
-export const findHost = (members: Members, wanted = ''): Member => {
-  const [found, ...namesakes] = members
-    .list()
-    .filter(({ hostId, name }) => hostId === wanted || name === wanted);
-  if (namesakes.length > 0)
-    throw new ShoalError(
-      'CONFLICT',
-      `Cannot tell which host is "${wanted}": several have that name. Give its id`,
-    );
-  if (!found)
-    throw new ShoalError('NOT_FOUND', `Cannot find host "${wanted}". "shoal host list" shows all hosts`);
-  return found;
-};
-
-const refuseIfItHasServers = async ({ serversOn }: HostParts, { hostId, name }: Member): Promise<void> => {
-  const servers = await serversOn(hostId).catch((cause) => {
-    throw new ShoalError(
-      asShoalError(cause).code,
-      `Cannot remove host ${name}: its servers cannot be listed. Start the hosts that are down, or use --force if they are lost for good`,
-      { cause },
-    );
-  });
-  if (servers.length === 0) return;
-  const named = servers.map((server) => `${JSON.stringify(server.name)} (${server.id})`);
-  throw new ShoalError(
-    'CONFLICT',
-    `Cannot remove host ${name}: it has ${plural(servers.length, 'server')}: ${shortList(named)}. ` +
-      'Delete them first, or use --abandon-servers to give them up with their disks',
-  );
-};
-
-const refuseSelf = ({ members }: HostParts, hostId: HostId): void => {
-  if (hostId === members.self)
-    throw new ShoalError('CONFLICT', 'Cannot remove the host that runs this command. Run it on another host');
-};
-
-/** With one host away for maintenance, the loss of a second could cost the quorum. */
-const refuseDuringMaintenance = (
-  { members, layout, maintenance }: HostParts,
-  { hostId, name }: Member,
-): void => {
-  const other = maintenance.current()?.hostId;
-  if (other && other !== hostId && layout.describe().progress.some((host) => host.hostId === hostId))
-    throw new ShoalError(
-      'CONFLICT',
-      `Cannot remove host ${name} while ${members.get(other)?.name} is in maintenance. End that first`,
-    );
-};
-
-/** Where the others have no quorum without it, a drained host must leave the layout before it is cut off. */
-const releaseReplica = async (
-  { members, layout, timers }: HostParts,
-  { hostId, name }: Member,
-  by: string,
-): Promise<void> => {
-  const isNeeded = (): boolean =>
-    layout.needOf(hostId, (host) => host !== hostId && !!members.get(host)) !== undefined;
-  const hasSuccessor = layout
-    .describe()
-    .members.some((other) => other.hostId !== hostId && other.capacityBytes > 0);
-  if (!isNeeded() || !hasSuccessor || !members.isReachable(hostId) || !(await layout.release(hostId, by)))
-    return;
-  for (let look = 0; isNeeded(); look++) {
-    if (look === releaseLooksMax)
-      throw new ShoalError(
-        'BUSY',
-        `Cannot remove host ${name} yet: it is handing its data over. Repeat the command when "shoal layout show" says settled`,
-      );
-    await timers.sleep(releaseLookMs);
-  }
-};
-
-const removeHost = async (
-  parts: HostParts,
-  wanted: string,
-  abandonServers: boolean,
-  by: string,
-): Promise<HostId> => {
-  const { members, layout, roster } = parts;
-  const member = findHost(members, wanted);
-  const { hostId, name } = member;
-  refuseSelf(parts, hostId);
-  if (!abandonServers) await refuseIfItHasServers(parts, member);
-  refuseDuringMaintenance(parts, member);
-  await releaseReplica(parts, member, by);
-  await roster.remove(hostId, { check: (isLeft) => layout.checkSpare(hostId, isLeft, name) });
-  return hostId;
-};
-
-/** Needs no quorum. If it is interrupted between the roster and the layout, it can be repeated with the host's id. */
-const forceHostOut = async (parts: HostParts, wanted: string): Promise<HostId> => {
-  const { members, layout, roster } = parts;
-  const { hostId } =
-    layout.describe().progress.find((host) => host.hostId === wanted) ?? findHost(members, wanted);
-  refuseSelf(parts, hostId);
-  if (members.get(hostId)) await roster.remove(hostId, { force: true });
-  await layout.force(hostId).catch((error) => {
-    // A host that was drained, or dead for long, has left the layout already.
-    if (!hasCode(error, 'NOT_FOUND')) throw error;
-  });
-  return hostId;
-};
 
 /** One step of the roster, which the host itself need not be up for. All records name a host by its id. */
 const renameHost = async (parts: HostParts, member: Member, name: string): Promise<void> => {
@@ -191,8 +85,17 @@ export const serveHosts = (parts: HostParts): void => {
   http.serve(clusterRoutes.showHost, async ({ params }) => {
     const [host] = views([findHost(members, params.host)]) as [Host];
     const hostId = host.hostId as HostId;
-    const [directories, system] = await Promise.all([parts.directoriesOf(hostId), parts.systemOf(hostId)]);
-    return { body: { host: { ...host, ...(directories && { directories }), ...(system && { system }) } } };
+    const [directories, system, hazards] = await Promise.all([
+      parts.directoriesOf(hostId),
+      parts.systemOf(hostId),
+      removalHazards(parts, hostId),
+    ]);
+    const removalCosts = [...hazards, ...(host.removalCosts ?? [])];
+    return {
+      body: {
+        host: { ...host, removalCosts, ...(directories && { directories }), ...(system && { system }) },
+      },
+    };
   });
   http.serve(clusterRoutes.listHostServers, async ({ params }) => {
     const [servers, projects] = await Promise.all([
@@ -212,15 +115,11 @@ export const serveHosts = (parts: HostParts): void => {
   http.serve(clusterRoutes.removeHost, async (request) => {
     const { host = '' } = request.params;
     const forced = request.query.get('force') === 'true';
-    const target = forced
+    const abandons = request.query.get('abandonServers') === 'true';
+    const { hostId, ...givenUp } = forced
       ? await forceHostOut(parts, host)
-      : await removeHost(
-          parts,
-          host,
-          request.query.get('abandonServers') === 'true',
-          actorOf(principalOf(request)).userName,
-        );
-    request.record('host.remove', target, { forced }, 'accepted');
+      : await removeHost(parts, host, abandons, actorOf(principalOf(request)).userName);
+    request.record('host.remove', hostId, { forced, ...givenUp }, 'accepted');
     return {};
   });
 

@@ -1,15 +1,20 @@
-/** Names the disks whose log waits for hosts that are down, and serves the operator's way out. */
+/**
+ * Health's findings on replicated disks, in the names of their volumes and servers, and the operator's way out for a disk whose
+ * log waits for hosts that are down.
+ */
+import { ShoalError } from '../../proto/error.ts';
 import { type CheckResult, clusterFinding } from '../../proto/finding.ts';
 import type { HostId } from '../../proto/ids.ts';
 import { clusterRoutes } from '../../proto/rest/cluster.ts';
 import { secondMs } from '../../proto/units.ts';
 import type { WaitingLog, WaitingLogs } from '../disk/log/waiting-logs.ts';
+import type { DiskFinding } from '../disk/port.ts';
 import type { Api } from '../http/frame.ts';
 import type { Formats } from '../membership/formats.ts';
 import type { Members } from '../membership/port.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import { startReconciler } from '../runtime/reconciler.ts';
-import { exportWriterPrefix } from '../volume/resources/attachments.ts';
+import { type DiskUser, type FindUsers, orAnyCopy } from './loss/disk-users.ts';
 import { nameList } from './wording.ts';
 
 const lookMs = 3 * secondMs;
@@ -18,53 +23,107 @@ const restTimes = 20;
 /** A look is also slow when it waits for a host that has just died, and then the next one matters most. */
 const restMsMax = 30 * secondMs;
 
-const userText = (writerId = ''): string =>
-  writerId.startsWith(exportWriterPrefix)
-    ? `the volume with attachment ${writerId.slice(exportWriterPrefix.length)}`
-    : `server ${writerId}`;
-
-export const startWaitingDisks = ({
-  runtime,
-  http,
-  members,
-  formats,
-  disks,
-}: {
+interface DiskParts {
   readonly runtime: Runtime;
   readonly http: Api;
   readonly members: Members;
   readonly formats: Formats;
-  readonly disks: WaitingLogs;
-}): { findings(): CheckResult[]; stop(): Promise<void> } => {
-  const nameOf = (host: HostId): string => members.get(host)?.name ?? host;
-  let waiting: readonly WaitingLog[] = [];
+  readonly disks: WaitingLogs & { problems(): DiskFinding[] };
+  readonly findUsers: FindUsers;
+}
 
-  const reconcile = async (signal: AbortSignal): Promise<number> => {
+type Users = ReadonlyMap<string, DiskUser>;
+
+const capital = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
+
+/** The first "disk ID" or "disk ID of WRITER" becomes the name, and later ones "the disk". */
+const withUsers = ({ diskIds = [], ...found }: DiskFinding, users: Users): CheckResult => {
+  const named = new Set<string>();
+  const rename = (whole: string, word: string, id: string): string => {
+    const user = diskIds.includes(id) && users.get(id);
+    if (!user) return whole;
+    const name = named.has(id) ? 'the disk' : user.text;
+    named.add(id);
+    return word === 'Disk' ? capital(name) : name;
+  };
+  return {
+    ...found,
+    text: found.text.replace(/\b([Dd]isk) ([\w-]+(?:\.[\w-]+)*)(?: of \S+(?= is ))?/g, rename),
+  };
+};
+
+const waitingFinding = ({ diskId, projectId }: WaitingLog, hosts: string, user?: DiskUser): CheckResult => {
+  const { text = `disk ${diskId}`, ids: [id] = [diskId] } = user ?? {};
+  return clusterFinding(
+    'DISK_LOG_UNREACHABLE',
+    `${capital(text)} in project ${projectId} waits for ${hosts}, which may have the only copies of its last flushed writes. ` +
+      `Start one of them, or go on without those writes with "shoal repair disk ${id} --accept-data-loss"`,
+    { type: 'disk', id: diskId, name: text },
+  );
+};
+
+/** The disk with that id, or the waiting disks of the volume or the server. Throws NOT_FOUND. */
+const disksMeant = async ({ disks, findUsers }: DiskParts, id: string): Promise<Users> => {
+  if (await disks.ownerOf(id)) return findUsers([id]);
+  const waiting = (await disks.openLogs()).filter(({ isWaiting }) => isWaiting);
+  const users = [...(await findUsers(waiting.map(({ diskId }) => diskId)))];
+  const meant = new Map(users.filter(([, { ids }]) => ids.includes(id)));
+  if (meant.size > 0) return meant;
+  throw new ShoalError(
+    'NOT_FOUND',
+    `Cannot find a volume, server or disk with the id ${id} whose log waits. "shoal health" names those that do`,
+  );
+};
+
+export const startWaitingDisks = (parts: DiskParts): { findings(): CheckResult[]; stop(): Promise<void> } => {
+  const { runtime, http, members, formats, disks, findUsers } = parts;
+  const nameOf = (host: HostId): string => members.get(host)?.name ?? host;
+  const nameUsers = (diskIds: readonly string[]): Promise<Users> =>
+    orAnyCopy(runtime, (options) => findUsers(diskIds, options));
+  let waiting: readonly CheckResult[] = [];
+  let troubled: Users = new Map();
+
+  const findWaiting = async (signal: AbortSignal): Promise<number> => {
     const startMs = runtime.clock.monotonicMs();
     const isAnyDown = members.list().some(({ hostId }) => !members.isReachable(hostId));
-    waiting = isAnyDown ? await disks.waitingLogs(signal) : [];
+    const logs = isAnyDown ? await disks.waitingLogs(signal) : [];
+    // A finding with a disk's id is better than none.
+    const users = await nameUsers(logs.map(({ diskId }) => diskId)).catch(() => new Map());
+    waiting = logs.map((log) => waitingFinding(log, nameList(log.hosts.map(nameOf)), users.get(log.diskId)));
     return Math.max(lookMs, Math.min(restMsMax, restTimes * (runtime.clock.monotonicMs() - startMs)));
   };
+  /** A name is kept for as long as its disk has a finding. */
+  const nameTroubled = async (): Promise<void> => {
+    const diskIds = disks.problems().flatMap((found) => found.diskIds ?? []);
+    const fresh = await nameUsers(diskIds.filter((id) => !troubled.has(id)));
+    troubled = new Map([...troubled, ...fresh].filter(([id]) => diskIds.includes(id)));
+  };
+  const finder = startReconciler(
+    { runtime, reconcile: findWaiting },
+    { name: 'waiting disks', periodMs: lookMs },
+  );
+  const namer = startReconciler(
+    { runtime, reconcile: nameTroubled },
+    { name: 'names of disks', periodMs: restMsMax },
+  );
 
   http.serve(clusterRoutes.repairDisk, async (request) => {
-    const { disk = '' } = request.params;
     formats.require('givingUpDiskLogs', 'give up the log of a disk');
-    const hosts = (await disks.giveUpLog(disk, nameOf)).map(nameOf);
-    request.record('repair.disk', disk, { givenUp: hosts.join(', ') });
-    return { body: { givenUp: hosts } };
+    const givenUp = new Set<string>();
+    for (const [diskId, { text }] of await disksMeant(parts, request.params.disk ?? '')) {
+      const hosts = (await disks.giveUpLog(diskId, nameOf)).map(nameOf);
+      request.record('repair.disk', diskId, { givenUp: hosts.join(', '), lastWritesOf: [text] });
+      for (const host of hosts) givenUp.add(host);
+    }
+    return { body: { givenUp: [...givenUp] } };
   });
 
   return {
-    stop: startReconciler({ runtime, reconcile }, { name: 'waiting disks', periodMs: lookMs }).stop,
-    findings: () =>
-      waiting.map(({ diskId, projectId, writerId, hosts }) =>
-        clusterFinding(
-          'DISK_LOG_UNREACHABLE',
-          `Disk ${diskId} of ${userText(writerId)} in project ${projectId} waits for ${nameList(hosts.map(nameOf))}, ` +
-            'which may have the only copies of its last flushed writes. Start one of them, or go on without those ' +
-            `writes with "shoal repair disk ${diskId} --accept-data-loss"`,
-          { type: 'disk', id: diskId },
-        ),
-      ),
+    stop: async () => void (await Promise.all([finder.stop(), namer.stop()])),
+    findings() {
+      const problems = disks.problems();
+      if (problems.some(({ diskIds = [] }) => diskIds.some((id) => !troubled.has(id)))) namer.poke();
+      return [...problems.map((found) => withUsers(found, troubled)), ...waiting];
+    },
   };
 };

@@ -10,6 +10,9 @@ import { holdFindings } from '../cluster/clock-findings.ts';
 import { type DiskMarks, isLeaving, openDiskMarks } from '../cluster/disks/marks.ts';
 import { type InviteBook, openInviteBook } from '../cluster/invite-book.ts';
 import type { Keys } from '../cluster/keys/open-keys.ts';
+import { layoutQuorums } from '../cluster/loss/quorums.ts';
+import { whyNeeded } from '../cluster/loss/spare.ts';
+import { lossOf } from '../cluster/loss/without.ts';
 import { routeFindings } from '../cluster/route-findings.ts';
 import { openSagas, type RunningSagas } from '../flow/sagas.ts';
 import type { OpenJournal } from '../journal/open-journal.ts';
@@ -129,7 +132,10 @@ export const openCore = async (node: Node): Promise<Core> => {
     },
   );
   closing('ring', () => ring.stop());
-  roster.setNeeded((host, isLeft) => ring.needOf(host, isLeft) !== undefined);
+  // Until the operator API opens, which also knows the erasure codes and the disks' logs.
+  roster.setNeeded(
+    (host, isLeft) => !!whyNeeded(lossOf(layoutQuorums(ring)), host, (other) => !isLeft(other)),
+  );
   const discardMark = join(directory, 'rows', 'discard');
   const discardsDamaged = files.exists(discardMark);
   if (discardsDamaged) await files.remove(discardMark);

@@ -54,7 +54,6 @@ export const openVolumeDisks = async (core: Core): Promise<OpenDisks> => {
     details: (): Details => ({ ...detailsOf(core), links: linkDetails() }),
   });
   core.closing('disks', disks.stop);
-  core.addHealthCheck(disks.problems);
   core.addHealthCheck(() => nativeAdvice(core));
   // A drained host counts as free only once the logs have left it too.
   ring.addSyncer({

@@ -1,6 +1,7 @@
 /** Connects the operator API to the modules that it reports on and controls. */
 
 import { join } from 'node:path';
+import type { HostId } from '../../proto/ids.ts';
 import { serveAlerts } from '../cluster/alerts/serve-alerts.ts';
 import { serveDisks } from '../cluster/disks/serve-disks.ts';
 import { startWriteTimes } from '../cluster/disks/write-times.ts';
@@ -11,6 +12,11 @@ import type { MaintenanceParts } from '../cluster/host-maintenance.ts';
 import { serveState } from '../cluster/host-state.ts';
 import { serveSystem } from '../cluster/host-system.ts';
 import { startHostUsage } from '../cluster/host-usage.ts';
+import { diskUsers } from '../cluster/loss/disk-users.ts';
+import { guardExpiry } from '../cluster/loss/expiry.ts';
+import { knownQuorums } from '../cluster/loss/quorums.ts';
+import { openRoomSurvey } from '../cluster/loss/room-survey.ts';
+import type { Quorum } from '../cluster/loss/without.ts';
 import { serveOperator } from '../cluster/operator.ts';
 import { serveProjects } from '../cluster/project/serve-projects.ts';
 import { serveSealedProjects } from '../cluster/project/serve-sealed.ts';
@@ -19,6 +25,7 @@ import { serveDevices } from '../cluster/serve-devices.ts';
 import { serveInvites } from '../cluster/serve-invites.ts';
 import { serveRebalance } from '../cluster/serve-load.ts';
 import { serveSettings } from '../cluster/serve-settings.ts';
+import type { Unlock } from '../cluster/unlock/open-unlock.ts';
 import { startWaitingDisks } from '../cluster/waiting-disks.ts';
 import { requireReadiness } from '../fabric/encryption/readiness.ts';
 import { frame } from '../http/frame.ts';
@@ -34,6 +41,7 @@ export const openOperatorApi = (
   core: AlertingCore,
   services: Services,
   isReady: () => boolean,
+  unlock: Pick<Unlock, 'peers'>,
 ): MaintenanceParts['askHealth'] => {
   const { runtime, directory, peer, members, ring, tables, chunks, chunkDirectories, journal } = core;
   const { invites, machine } = core;
@@ -73,14 +81,17 @@ export const openOperatorApi = (
   core.closing('write times', writeTimes.stop);
   const health = {
     rpc,
+    askRoom: openRoomSurvey(runtime, members, compute.surveyRoom),
     state: () => ({
       ...state(),
+      unlockPeers: unlock.peers(),
       servers: compute.vitals().machines,
       chunkWrites: writeTimes.list(),
       heard: core.portProbes.heard(),
     }),
   };
-  ring.followMaintenance(() => compute.upkeep.current()?.hostId);
+  const hostInMaintenance = (): HostId | undefined => compute.upkeep.current()?.hostId;
+  ring.followMaintenance(hostInMaintenance);
   core.closing('host events', startHostEvents({ ...core, rpc, isReady, heard: core.portProbes.heard }).stop);
   serveState(health);
   core.closing(
@@ -111,8 +122,16 @@ export const openOperatorApi = (
     checkOverlayEncryption: () => requireReadiness({ rpc, members }),
   });
   core.addHealthCheck(() => classFindings(core.classes, Object.keys(core.config.diskClasses ?? {})));
+  const quorums = (): Quorum[] => knownQuorums(ring, roster, chunks.codesInUse());
+  const findUsers = diskUsers(services);
+  const expiry = guardExpiry({ runtime, members, disks, quorums, roster, hostInMaintenance });
+  core.closing('expiry', expiry.stop);
+  roster.setNeeded(expiry.isNeeded);
   const askHealth = serveOperator({
     ...{ http, members, health },
+    quorums,
+    disks,
+    findUsers,
     upkeep: {
       rpc,
       state() {
@@ -149,7 +168,7 @@ export const openOperatorApi = (
   serveClock(http, core.clockWatch, runtime.clock);
   serveRebalance(http, compute.rebalancer);
   serveAlerts(http, core.alerts);
-  const waitingDisks = startWaitingDisks({ ...core, http, disks });
+  const waitingDisks = startWaitingDisks({ ...core, http, disks, findUsers });
   core.closing('waiting disks', waitingDisks.stop);
   core.addHealthCheck(waitingDisks.findings);
   const kinds = projectResources.flatMap((service) => service.kinds);

@@ -43,8 +43,8 @@ export const openOperatorListeners = (
       socket.serve(route, handler);
     },
   };
-  const askHealth = openOperatorApi(core, { ...services, http: both }, isReady);
   const unlock = openHostUnlock(core, frame(socket, core.journal));
+  const askHealth = openOperatorApi(core, { ...services, http: both }, isReady, unlock);
   const rollouts = openHostRollouts(core, { ...services, http: both }, socket, askHealth, unlock);
   const isInMaintenance = (): boolean => services.compute.upkeep.current()?.hostId === core.members.self;
   const readiness = { ...core, isReady, isInMaintenance };

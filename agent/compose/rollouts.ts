@@ -1,5 +1,6 @@
 /** Connects upgrades and reboots of all hosts to the machine, and to the operator API. */
 import type { MaintenanceParts } from '../cluster/host-maintenance.ts';
+import { knownQuorums } from '../cluster/loss/quorums.ts';
 import { watchOldVersions } from '../cluster/old-versions.ts';
 import { openRollouts, type Rollouts } from '../cluster/rollout/open-rollouts.ts';
 import { guardInstallation } from '../cluster/unlock/guards.ts';
@@ -25,7 +26,7 @@ export const openHostRollouts = (
     timers: runtime.timers,
     layout: core.ring,
     maintenance: compute.upkeep,
-    codesInUse: chunks.codesInUse,
+    quorums: () => knownQuorums(core.ring, core.peer.roster, chunks.codesInUse()),
     askHealth,
     content: chunks.content,
     files,

@@ -6,6 +6,7 @@ import { serveBalancerApi } from '../balancer/api/serve.ts';
 import { openBalancers } from '../balancer/open-balancers.ts';
 import type { Balancers } from '../balancer/port.ts';
 import { withBalancerResources } from '../balancer/project-resources.ts';
+import { storageOf } from '../cluster/capacity-findings.ts';
 import { openSealedProjects, type SealedService } from '../cluster/project/sealed.ts';
 import { startStorageFindings } from '../cluster/storage-findings.ts';
 import { openCompute } from '../compute/open-compute.ts';
@@ -161,6 +162,7 @@ export const openServices = async (core: Core): Promise<Services> => {
   const volumes = openVolumes({
     ...{ runtime, tables, members, formats, disks, images, objects, journal, http },
     checkSocketPath: machine.listeners.checkSocketPath,
+    storage: () => storageOf(members, core.ring.describe()),
     zones: (): Promise<Zones> => compute.zones(),
     requireWritable: site.requireWritable,
   });

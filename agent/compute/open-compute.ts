@@ -21,6 +21,7 @@ import type { Runtime } from '../runtime/ports.ts';
 import type { Reconciler } from '../runtime/reconciler.ts';
 import type { KeyValue } from '../store/key-value.ts';
 import type { DeclaredTables, LedKeys, Tables } from '../table/port.ts';
+import { walkRows } from '../table/rows/walk-rows.ts';
 import type { Volumes } from '../volume/port.ts';
 import { openProbes } from './action/probes.ts';
 import { unshelve } from './action/unshelve.ts';
@@ -54,11 +55,13 @@ import { startServerUsage } from './host/server-usage.ts';
 import { openBaseImages } from './image/base-images.ts';
 import { openKeyPairs } from './key-pair/key-pairs.ts';
 import type { KeyAlgorithm } from './key-pair/ssh-key.ts';
+import { walkPageRows } from './limits.ts';
 import { openFailoverReserve } from './load/failover-reserve.ts';
 import { startLoadMeter } from './load/load-meter.ts';
 import { serveLoadReport } from './load/load-reports.ts';
 import { openRebalancer } from './load/rebalancer.ts';
 import { whyNoSpareRoom } from './load/spare-room.ts';
+import { surveyRoom } from './load/stranded.ts';
 import { openMetadataService } from './metadata/service.ts';
 import { openHostUpkeep } from './move/host-upkeep.ts';
 import { openDisplaced } from './move/returns.ts';
@@ -263,6 +266,11 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
     serverSamples: () => usage.latest(servers().filter((server) => server.host === members.self)),
     zones: () => shared.fleet.zones(),
     promisedBytes: disk.promisedBytes,
+    surveyRoom: () => surveyRoom(shared),
+    async serverNames(projectId, options) {
+      const rows = walkRows(shared.records.servers, projectId, { limit: walkPageRows, ...options });
+      return new Map(await Array.fromAsync(rows, ({ row }) => [row.id, row.name] as const));
+    },
     async serversOn(hostId) {
       return (await serverUses.listHost(hostId)).map((server) => ({
         id: server.id,

@@ -4,9 +4,11 @@
  */
 
 import type { CheckResult } from '../../proto/finding.ts';
+import type { HostId } from '../../proto/ids.ts';
 import type { ProjectResources } from '../flow/project-resources.ts';
 import type { RestoreDraft } from '../flow/restore-draft.ts';
 import type { Zones } from '../membership/availability-zones.ts';
+import type { ReadOptions } from '../table/port.ts';
 import type { Caller } from '../volume/port.ts';
 import type { DiskSpace } from './capacity/disk-space.ts';
 import type { ComputeVitals } from './capacity/host-room.ts';
@@ -67,6 +69,10 @@ export interface Compute extends Pick<DiskSpace, 'promisedBytes'>, Pick<Host, 'h
   ): Promise<
     { id: string; name: string; status: string; isMovable: boolean; devices?: string[]; projectId: string }[]
   >;
+  /** By id. Throws QUORUM_MISSED. */
+  serverNames(projectId: string, options?: ReadOptions): Promise<ReadonlyMap<string, string>>;
+  /** Asks all hosts. The function names the servers that would find no room if some failed together. Throws BUSY if a host is silent. */
+  surveyRoom(): Promise<(isAway: (host: HostId) => boolean) => string[]>;
   readonly devices: Pick<OwnDevices, 'list' | 'offer' | 'withdraw'>;
   readonly upkeep: HostUpkeep;
   readonly rebalancer: Rebalancer;

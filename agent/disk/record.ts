@@ -4,7 +4,7 @@ import { crc32 } from 'node:zlib';
 import { ShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
 import type { DiskClass } from '../../proto/policy.ts';
-import type { Tables } from '../table/port.ts';
+import type { TableRange, Tables } from '../table/port.ts';
 import { walkRows } from '../table/rows/walk-rows.ts';
 import type { Salted } from './cipher.ts';
 import type { SnapshotRef, Writer } from './port.ts';
@@ -118,7 +118,7 @@ export const requireVersion = (seen: DiskRecord, record: DiskRecord | undefined)
 
 /** Disks are spread over this many partition keys, so that they can be listed. */
 export const shards = Array.from({ length: 64 }, (_, index) => `disks-${index}`);
-const shardOf = (id: string): string => `disks-${crc32(id) % shards.length}`;
+export const shardOf = (id: string): string => `disks-${crc32(id) % shards.length}`;
 
 export interface Records {
   get(id: string): Promise<DiskRecord | undefined>;
@@ -127,7 +127,7 @@ export interface Records {
     id: string,
     next: (record: DiskRecord | undefined) => Next,
   ): Promise<Next>;
-  list(shard: string): AsyncIterable<DiskRecord>;
+  list(shard: string, range?: Pick<TableRange, 'prefix' | 'fromAnyCopy'>): AsyncIterable<DiskRecord>;
 }
 
 export const openRecords = (tables: Pick<Tables, 'registers'>): Records => {
@@ -135,8 +135,8 @@ export const openRecords = (tables: Pick<Tables, 'registers'>): Records => {
   return {
     get: (id) => table.get(shardOf(id), id),
     change: (id, next) => table.change(shardOf(id), id, next) as Promise<ReturnType<typeof next>>,
-    async *list(shard) {
-      for await (const { row } of walkRows(table, shard, { limit: 100 })) yield row;
+    async *list(shard, range) {
+      for await (const { row } of walkRows(table, shard, { limit: 100, ...range })) yield row;
     },
   };
 };

@@ -29,7 +29,9 @@ export interface Peer extends Transport {
   readonly key: HostKey;
   readonly self: HostId;
   readonly cluster: ClusterFacts;
-  readonly roster: Roster & RosterChanges & Pick<OwnRoster, 'isOver' | 'setNeeded' | 'tale' | 'voters'>;
+  readonly roster: Roster &
+    RosterChanges &
+    Pick<OwnRoster, 'isOver' | 'setNeeded' | 'state' | 'tale' | 'voters'>;
   readonly invites: Invites;
   /** Membership opens later, and knows the hosts' zones. */
   followVoterChoice(choice: VoterChoice): void;

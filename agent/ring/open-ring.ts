@@ -323,7 +323,6 @@ export const openRing = (world: RingWorld, options: RingOptions = {}): OwnRing =
       heldZones: plan.heldZones,
       clock: runtime.clock,
       history: () => keeper.history,
-      hostInMaintenance: () => hostInMaintenance(),
       impose: takeOver,
       agreeSoon: (previous, next) =>
         voteOnForce({ runtime, log, newest, agree: chain.agree }, previous, next),

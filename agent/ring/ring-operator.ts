@@ -24,9 +24,7 @@ import {
 import type { LayoutStore } from './layout-store.ts';
 import type { Moving, moving } from './moving.ts';
 import type { OwnerIndex } from './owner-index.ts';
-import type { DataSize, OwnerSet } from './port.ts';
-import { needOf } from './spare.ts';
-import { rowPartitionsOf } from './wide.ts';
+import type { DataSize } from './port.ts';
 import type { WishBook } from './wish-book.ts';
 import { drainOf, isDrained, released } from './wishes.ts';
 
@@ -63,17 +61,6 @@ export interface RingOperator {
   retained(): readonly HostId[];
   /** Lets a drained host leave the layout even if that costs a replica. False if it is not drained. */
   release(host: HostId, by: string): Promise<boolean>;
-  /** Why the live layouts cannot go on without it, where so many others are left; undefined: they can. A host in maintenance does not count. */
-  needOf(host: HostId, isLeft: (host: HostId) => boolean): string | undefined;
-  /** Of every partition, in every live version. */
-  ownerSetsOfAll(): readonly OwnerSet[];
-  /** The owners that are down in sets without a quorum, over all live versions. The newest may no longer list them. */
-  absentOwners(isUp: (host: HostId) => boolean): readonly HostId[];
-  /**
-   * Before a host is taken off the roster, so that `isLeft` of the others are on it. Throws CONFLICT where the live layouts
-   * need it: with it cut off they could never be followed, nor their rows be read.
-   */
-  checkSpare(host: HostId, isLeft: (host: HostId) => boolean, name?: string): void;
   /**
    * Removes a host, without the vote of the acceptors where too few of them are there. Older owner
    * sets then count without it: what only that host held is given up. Throws NOT_FOUND, CONFLICT.
@@ -98,21 +85,10 @@ export const ringOperator = (world: {
   newest(): Layout | undefined;
   planNext(newest: Layout): Plan;
   heldZones(newest: Layout): HeldZone[];
-  hostInMaintenance(): HostId | undefined;
   /** Takes a version over without votes; false when another one came first. */
   impose(layout: Layout): Promise<boolean>;
 }): RingOperator => {
   const { self, index, wishes } = world;
-  const allSets = (): OwnerSet[] => {
-    const newest = world.newest();
-    const partitions = newest ? rowPartitionsOf(newest) : 0;
-    return Array.from({ length: partitions }, (_, partition) => index.sets(partition)).flat();
-  };
-  const need: RingOperator['needOf'] = (host, isLeft) => {
-    const newest = world.newest();
-    const away = world.hostInMaintenance();
-    return newest && needOf(host, (other) => other !== away && isLeft(other), newest, allSets());
-  };
   /** Somebody who asks twice is told of one version. */
   const force = coalesce(async (name: string): Promise<void> => {
     const removeHost = name as HostId;
@@ -151,16 +127,6 @@ export const ringOperator = (world: {
   });
 
   return {
-    needOf: need,
-    ownerSetsOfAll() {
-      const newest = world.newest();
-      const length = newest ? 2 ** newest.partitionBits : 0;
-      return Array.from({ length }, (_, partition) => index.sets(partition)).flat();
-    },
-    absentOwners(isUp) {
-      const short = allSets().filter(({ owners, quorum }) => owners.filter(isUp).length < quorum);
-      return [...new Set(short.flatMap(({ owners }) => owners))].filter((host) => !isUp(host));
-    },
     describe() {
       const newest = world.newest();
       const heldZones = newest ? world.heldZones(newest) : [];
@@ -208,14 +174,6 @@ export const ringOperator = (world: {
       if (!isDrained(wishes.held, host) || !world.formats.has('retainedReplicas')) return false;
       if (wishes.held[drainOf(host)]?.value !== released) await wishes.wish(drainOf(host), released, by);
       return true;
-    },
-    checkSpare(host, isLeft, name = host) {
-      const why = need(host, isLeft);
-      if (why !== undefined)
-        throw new ShoalError(
-          'CONFLICT',
-          `Cannot remove host ${name}: ${why}. Drain it first with "shoal host drain ${name} --wait", or use --force if it is lost for good`,
-        );
     },
     force,
   };

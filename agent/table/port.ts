@@ -12,7 +12,12 @@
 import type { Stamp } from '../../proto/stamp.ts';
 import type { RecordSchema } from '../membership/migrations.ts';
 
-export interface TableRange {
+export interface ReadOptions {
+  /** For registers: one replica's word is enough, and may be out of date. Only for telling operators what a lost quorum held. */
+  readonly fromAnyCopy?: true;
+}
+
+export interface TableRange extends ReadOptions {
   /** Sort keys after this one (in the direction of the walk), excluded. */
   readonly after?: string;
   /** End, excluded. */

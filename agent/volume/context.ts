@@ -1,5 +1,6 @@
 /** What the API, the port for Compute and the exports share. */
 
+import type { UsableStorage } from '../../proto/usable-storage.ts';
 import type { Disks } from '../disk/port.ts';
 import type { Runner } from '../flow/job-runner.ts';
 import type { Images } from '../image/port.ts';
@@ -18,6 +19,7 @@ export interface Context {
   readonly runner: Runner;
   readonly disks: Disks;
   readonly images: Images;
+  storage(): UsableStorage;
   /** A volume can be attached in any zone, so its own is only a label. */
   zones(): Promise<Zones>;
   /** Tells Compute of a forced detach. Never throws. */

@@ -83,7 +83,18 @@ export const openVolumes = (parts: VolumeParts): VolumeService => {
       runtime.log.warn("a server's host has not confirmed a forced detach", { server: serverId, error }),
     );
   };
-  const context: Context = { runtime, members, formats, store, runner, disks, images, zones, tellTaken };
+  const context: Context = {
+    runtime,
+    members,
+    formats,
+    store,
+    runner,
+    disks,
+    images,
+    storage: parts.storage,
+    zones,
+    tellTaken,
+  };
   const localExports = openLocalExports(context, () => parts.requireWritable?.(true), parts.checkSocketPath);
   let leftovers: Reconciler | undefined;
   serveVolumeApi(http, { ...context, journal });

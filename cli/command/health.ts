@@ -10,7 +10,9 @@ import { online, settingsOf } from './options.ts';
 
 /** How backups are set up. Scripts that add a target, restore a cloud or replace a host must not hang on these, or on busy guests. */
 const neverAwaited = /^(BACKUP_(PENDING|PAUSED|MISSING|BUCKET_UNMATCHED)$|GUESTS_WAIT_)/;
-const ignoredWhileUpgrading = /^(HOST_NOT_UPGRADED$|BACKUP_|GUESTS_WAIT_)/;
+/** Also what an older release did not report, and what ends only when all hosts are upgraded. */
+const ignoredWhileUpgrading =
+  /^((HOST_NOT_UPGRADED|VOTERS_NOT_SPREAD|CAPACITY_EXCEEDED)$|ZONE_|BACKUP_|GUESTS_WAIT_)/;
 
 const healthText = ({
   status,

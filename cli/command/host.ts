@@ -19,18 +19,19 @@ const removeHost = async (
   command: Command,
 ): Promise<void> => {
   const { operator } = settingsOf(command);
-  const warning =
-    force || abandonServers ? await serverWarning(operator, host, 'These servers are lost with it:') : '';
-  // A forced removal that was interrupted names a host that is no longer listed.
-  const before = await operator.call('GET /hosts/:host', { host }).catch(() => undefined);
+  const [warning, before] = await Promise.all([
+    force || abandonServers ? serverWarning(operator, host, 'These servers are lost with it:') : '',
+    // A forced removal that was interrupted names a host that is no longer listed.
+    operator.call('GET /hosts/:host', { host }).catch(() => undefined),
+  ]);
+  process.stderr.write(warning);
+  if (force) sayRemovalCosts(before?.host);
   await operator.call('DELETE /hosts/:host', {
     host,
     query: { force: force && 'true', abandonServers: abandonServers && 'true' },
   });
-  process.stderr.write(
-    `${host} is removed. "shoal health" is green when all data is fully replicated.\n${warning}`,
-  );
-  sayRemovalCosts(before?.host);
+  process.stderr.write(`${host} is removed. "shoal health" is green when all data is fully replicated.\n`);
+  if (!force) sayRemovalCosts(before?.host);
 };
 
 const renameHost = async (host: string, name: string, _: unknown, command: Command): Promise<void> => {

@@ -1,7 +1,7 @@
 /** shoal repair status|run|disk, shoal scrub status|run: what the hosts mend, and how they read over what they hold. */
 import type { Command } from 'commander';
 import { ShoalError } from '../../proto/error.ts';
-import { bytes, duration, printList, printOne } from '../output.ts';
+import { bytes, duration, printList, printOne, say } from '../output.ts';
 import { online, settingsOf } from './options.ts';
 
 const percent = (share: number): string => `${Math.floor(share * 100)} %`;
@@ -71,11 +71,19 @@ const repairDisk = async (
         'Start a host that the disk waits for instead, or repeat the command with --accept-data-loss',
     );
   const { operator, format } = settingsOf(command);
+  const { health } = await operator.call('GET /health');
+  for (const { code, subject, text } of health.details ?? [])
+    if (
+      code === 'DISK_LOG_UNREACHABLE' &&
+      subject.name &&
+      (subject.id === disk || text.includes(`(${disk})`))
+    )
+      say(`Giving up the last flushed writes to ${subject.name}.`);
   const answer = await operator.call('POST /repair/disks/:disk', { disk });
   if (format === 'json') printOne(format, answer);
   else
     process.stderr.write(
-      `Disk ${disk} starts without ${answer.givenUp.join(' and ')}. Flushed writes that only they had are lost.\n`,
+      `The disk starts without ${answer.givenUp.join(' and ')}. Flushed writes that only they had are lost.\n`,
     );
 };
 
@@ -101,7 +109,11 @@ export const repairCommands = (program: Command): void => {
         process.stderr.write(`Started on ${told.hosts} hosts. "shoal ${name} status" shows the progress.\n`);
     });
     if (name === 'repair')
-      online(noun.command('disk <id>').description('start a disk whose log waits for hosts that are down'))
+      online(
+        noun
+          .command('disk <id>')
+          .description('start a volume or server whose disk waits for hosts that are down, by its id'),
+      )
         .option('--accept-data-loss', 'required: the last writes may be lost, including flushed ones')
         .action(repairDisk);
   }

@@ -37,7 +37,7 @@ const openRig = async (t) => {
   const paced = [];
   const drillers = [];
   const addDriller = async ({ parts }) => {
-    const { disks, members, runtime } = parts;
+    const { disks, runtime } = parts;
     const clock = { ...runtime.clock, monotonicMs: () => runtime.clock.monotonicMs() + guests.skippedMs };
     parts.archives = { ...home.archives, ...parts.archives, pace: async (_, bytes) => paced.push(bytes) };
     parts.disks = {
@@ -47,13 +47,12 @@ const openRig = async (t) => {
         yield* cloud.disks.onHost(api.id).readPortable(disk);
       },
     };
-    const storing = () => ({ card: { capacityBytes: 1 }, vitals: { storageFreeBytes: guests.freeBytes } });
     let drills: Drills;
     const served = await startApi((http) => {
       drills = openDrills({
         ...parts,
         runtime: { ...runtime, clock },
-        members: { ...members, list: () => members.list().map((member) => ({ ...member, ...storing() })) },
+        storage: () => ({ freeBytes: guests.freeBytes }),
         servers: { ...parts.servers, walk: () => walk() },
         site: { whyNoBackups() {}, hasLeft: () => guests.hasLeft },
         guests: api.compute.guests,

@@ -4,14 +4,13 @@ import type { HostState, Waits } from '../../agent/cluster/host-state.ts';
 import { nativeAdvice } from '../../agent/compose/native-advice.ts';
 import { fixedFormats } from '../../agent/membership/formats.ts';
 import type { Member, Members } from '../../agent/membership/port.ts';
-import { assign, ownerIndexesOf } from '../../agent/ring/assign.ts';
 import type { LayoutDescription } from '../../agent/ring/layout-report.ts';
-import { quorumOf } from '../../agent/ring/owner-index.ts';
 import { ShoalError } from '../../proto/error.ts';
 import { clusterFinding, findingsIn, hostFinding } from '../../proto/finding.ts';
 import type { HostId } from '../../proto/ids.ts';
 import { hourMs, minuteMs } from '../../proto/units.ts';
 import { hostId } from '../membership/fake-network.ts';
+import { clusterOf } from './loss/rig.ts';
 
 const [a, b, c] = [hostId(1), hostId(2), hostId(3)] as [HostId, HostId, HostId];
 const well: HostState = {
@@ -31,11 +30,13 @@ const calm: LayoutDescription = {
   members: [a, b, c].map((id) => ({ hostId: id, zone: 'z', capacityBytes: 1e12, partitions: 256 })),
 };
 
+const { quorums } = clusterOf([...'zzz'], { ids: [a, b, c] });
+
 const health = (
   states: Readonly<Record<string, HostState | undefined>>,
   layout: Partial<LayoutDescription> = {},
   memberStates: Readonly<Record<string, Member['state']>> = {},
-  facts?: Facts,
+  facts?: Partial<Facts>,
 ) => {
   const list = [a, b, c].map((id, index) => ({
     hostId: id,
@@ -55,7 +56,12 @@ const health = (
       return state;
     },
   };
-  return healthOf({ rpc, state: () => well } as never, members, { ...calm, ...layout }, facts);
+  return healthOf(
+    { rpc, state: () => well } as never,
+    members,
+    { ...calm, ...layout },
+    { quorums, settlesForMs: 0, overstaying: [], ...facts },
+  );
 };
 const all = (change: Partial<HostState> = {}) => ({ [a]: { ...well, ...change }, [b]: well, [c]: well });
 
@@ -355,7 +361,7 @@ test('health: a host is not drained while it has a server, and one that keeps it
 });
 
 test('health: hosts that the newest layout has dropped still count while an older one needs them', async (t) => {
-  const facts = { settlesForMs: 0, overstaying: [], absentOwners: [b, c] };
+  const facts = { settlesForMs: 0, overstaying: [] };
   const layout = { settled: false, oldest: 3, members: calm.members.slice(0, 1) };
   const { status, findings } = await health(all(), layout, { [b]: 'dead', [c]: 'dead' }, facts);
   t.is(status, 'red');
@@ -390,16 +396,9 @@ test('health: a host that cannot write its metadata does not count for a quorum'
 
 /** With the owners that a real layout gives hosts of these zones and capacities. */
 const withLayout = (zones, capacities, replicasWanted = 3) => {
-  const members = zones.map((zone, at) => ({ hostId: hostId(at + 1), zone, capacityBytes: capacities[at] }));
-  const weighted = members.map((member) => ({ ...member, weight: member.capacityBytes }));
-  const assignment = assign(weighted, replicasWanted, 8);
-  const { replicas, partitions, hosts } = assignment;
-  const ownerSets = Array.from({ length: partitions }, (_, partition) => ({
-    owners: Array.from(ownerIndexesOf(assignment, partition), (at) => hosts[at]),
-    quorum: quorumOf(replicas),
-  }));
-  const facts = { settlesForMs: 0, overstaying: [], ownerSets };
-  return health(all(), { members, replicas, replicasWanted }, {}, facts);
+  const ids = zones.map((_, at) => hostId(at + 1));
+  const { layout, quorums } = clusterOf(zones, { ids, capacities, replicas: replicasWanted });
+  return health(all(), layout, {}, { quorums });
 };
 const needed = ({ details }) => details.find(({ code }) => code === 'SINGLE_POINT_OF_FAILURE')?.text;
 

@@ -2,14 +2,14 @@ import test from 'ava';
 import { beginMaintenance, movesOf } from '../../agent/cluster/host-maintenance.ts';
 import { failuresTolerated, removalCosts } from '../../agent/cluster/removal-costs.ts';
 import { finding, hostSubject } from '../../proto/finding.ts';
+import { clusterOf, ec } from './loss/rig.ts';
 
 const owners = (zones) => [...zones].map((zone, at) => ({ hostId: 'abcdef'[at], zone, capacityBytes: 1 }));
-const ec = (data, parity) => ({ name: `ec-${data}-${parity}`, data, parity });
 
 /** The refusal for host a of a, b and c, or "begun". Each look at health takes the next list of `looks`. */
 const ask = ({
   looks = [[]],
-  need = undefined,
+  voters = [...'abc'],
   codes = [],
   unplaceable = [],
   away = '',
@@ -19,7 +19,7 @@ const ask = ({
   const current = () => heldBy() && { hostId: heldBy() };
   const parts = {
     members: { isReachable: (host) => host !== away, get: (name) => ({ name }) },
-    layout: { describe: () => ({ members: owners('xyz') }), needOf: () => need },
+    layout: { describe: () => ({ members: owners('xyz') }) },
     maintenance: {
       current,
       refresh: async () => current(),
@@ -27,7 +27,7 @@ const ask = ({
       begin: async () => (isBegun = true),
     },
     timers: { sleep: async () => {} },
-    codesInUse: () => codes,
+    quorums: () => clusterOf([...'xyz'], { ids: [...'abc'], codes, voters }).quorums,
     askHealth: async () => ({ details: looks.length > 1 ? looks.shift() : looks[0] }),
   };
   return beginMaintenance(parts, { hostId: 'a', name: 'a' }, 'ada').then(
@@ -40,7 +40,7 @@ const about = (code, host) => finding(code, `${code} ${host}`, hostSubject(host,
 test('maintenance: it is refused if the cluster cannot spare the host', async (t) => {
   t.regex(await ask({ looks: [[about('HOST_DEAD', 'b')]] }), /HOST_DEAD b/);
   t.regex(await ask({ looks: [[about('CHUNKS_TO_COPY', 'c')]] }), /CHUNKS_TO_COPY c/);
-  t.regex(await ask({ need: 'two voters' }), /no quorum without it/);
+  t.regex(await ask({ voters: [...'ab'] }), /no quorum without it/);
   t.regex(await ask({ codes: [ec(8, 3)] }), /ec-8-3 cannot be read without it/);
   t.regex(
     await ask({ unplaceable: [{ server: { name: 'db' }, reasons: 'full' }] }),
@@ -51,7 +51,7 @@ test('maintenance: it is refused if the cluster cannot spare the host', async (t
 test('maintenance: one that began during the checks is the reason for the refusal, unless it is the same', async (t) => {
   const race = (winner) => {
     const looks = [[], []];
-    return ask({ looks, need: 'two voters', heldBy: () => looks.length === 1 && winner });
+    return ask({ looks, voters: [...'ab'], heldBy: () => looks.length === 1 && winner });
   };
   t.regex(await race('b'), /b is in maintenance/);
   t.is(await race('a'), 'begun');
@@ -108,6 +108,10 @@ test('removal costs: fewer replicas, fewer zones and too few hosts for a code ar
   t.deepEqual(costsOf('wxyz'), []);
   t.deepEqual(costsOf('xxx'), ['Removing a leaves 2 replicas instead of 3, which tolerates no host failure']);
   t.regex(String(costsOf('wxyz', { draining: 'b' })), /^Removing a, b leaves 2 replicas/);
+  t.regex(
+    String(costsOf(['x', 'y/1', 'y/2', 'z'])),
+    /^Removing a leaves the replicas in 2 zones instead of 3/,
+  );
   t.regex(String(costsOf('xyzz')), /^Removing a leaves the replicas in 2 zones instead of 3/);
   t.regex(
     String(costsOf('xxxxxx', { codes: [ec(4, 2), ec(2, 1)] })),

@@ -14,14 +14,16 @@ An [operator](../guides/team.md#auditors-and-operators) may also call what an au
 /** What a route's name and schemas do not show. */
 const notes = {
   ping: 'Shows that an agent is running.',
-  showHost: 'Takes a host id or name.',
-  removeHost: 'With `force=true`, works even if too few hosts are left to vote.',
+  showHost:
+    'Takes a host id or name. `removalCosts` begins with the writes that a removal would give up now, or the servers that would find no room.',
+  removeHost:
+    '409 if it may have the last copy of an acknowledged write. With `force=true`, gives those up, and works even if too few hosts are left to vote.',
   planLayout: 'Shows the next layout and what it is waiting for.',
   changeLayout: 'Omitted fields keep their values.',
   checkReady: 'For load balancers: 200 if this host should get requests, else 503 with the reason.',
   runRepair: 'Starts repair on every reachable host.',
   repairDisk:
-    'Starts a disk without the hosts that its log waits for. Flushed writes may be lost. 409 if it does not wait, or one of them is up.',
+    'Takes the id of a volume, a server or a disk, and starts it without the hosts that its log waits for. Flushed writes may be lost. 409 if it does not wait, or one of them is up.',
   testAlerts: 'Sends a test alert to every destination, and returns the result of each. 409 if none is set.',
   acceptClock: 'Trusts the time of the majority of hosts after a jump, which ends the hold on deletion.',
   runScrub: 'Starts a scrub on every reachable host.',

@@ -35,13 +35,14 @@ skipIf(test.serial, obstacle)('a disk whose log is on two dead hosts starts at o
   const shoal = (...words) => cloud.shoal(...words, '--cloud', live[0].name);
   const json = async (...words) => JSON.parse((await shoal(...words, '--output', 'json')).out);
   const findingOf = async (wanted) => (await json('health')).details.find(({ code }) => code === wanted);
-  const repair = ['repair', 'disk', diskId, '--accept-data-loss'];
-  t.regex((await shoal(...repair)).err, /is not waiting/);
+  const repair = ['repair', 'disk', id, '--accept-data-loss'];
+  t.regex((await shoal(...repair.with(2, diskId))).err, /is not waiting/);
+  t.regex((await shoal(...repair)).err, /Cannot find a volume, server or disk/);
 
   await Promise.all([writer, partner].map(({ name }) => cloud.shoalOk('dev', 'kill', name, '--power')));
   const { text } = await until('health names the disk', slowly, () => findingOf('DISK_LOG_UNREACHABLE'));
   t.log(text);
-  for (const part of [id, writer.name, partner.name, `shoal ${repair.join(' ')}`])
+  for (const part of [`server "guest" (${id})`, writer.name, partner.name, `shoal ${repair.join(' ')}`])
     t.true(text.includes(part));
 
   const stalled = await until('the layout has dropped them', slowly, () => findingOf('REBALANCING_STALLED'));
@@ -54,7 +55,13 @@ skipIf(test.serial, obstacle)('a disk whose log is on two dead hosts starts at o
 
   t.regex((await shoal(...repair.slice(0, -1))).err, /may lose .* flushed/);
   t.truthy(await findingOf('DISK_LOG_UNREACHABLE'));
-  t.like(await shoal(...repair), { status: 0 });
+  t.regex(
+    (await shoal('host', 'remove', partner.name)).err,
+    /flushed writes to .*a disk of server "guest".* --force/,
+  );
+  const repaired = await shoal(...repair);
+  t.is(repaired.status, 0);
+  t.regex(repaired.err, /^Giving up the last flushed writes to a disk of server "guest"/);
   const isMoved = async () => {
     const { server } = await cloud.nova('GET', `/servers/${id}`, undefined, live[0]);
     return server.status === 'ACTIVE' && live.some(({ name }) => name === server['OS-EXT-SRV-ATTR:host']);

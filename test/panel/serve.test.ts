@@ -2,8 +2,8 @@ import { globSync } from 'node:fs';
 import { stripTypeScriptTypes } from 'node:module';
 import { dirname, join } from 'node:path';
 import test from 'ava';
-import { usableStorage } from '../../agent/panel/page/cluster/usable-storage.ts';
 import { openPanel } from '../../agent/panel/serve.ts';
+import { usableStorage } from '../../proto/usable-storage.ts';
 
 const panel = openPanel();
 const textOf = async (path: string): Promise<string> => new TextDecoder().decode((await panel(path)).body);
@@ -154,7 +154,11 @@ test('usable storage counts a replicated byte once, and ends where the first hos
     vitals: used === undefined ? null : { storageUsedBytes: used, storageFreeBytes: capacityBytes - used },
   });
   const uneven = [host(256, 100, 10), host(256, 900, 10), host(256, 900), host(0, 0, 0)];
-  t.deepEqual(usableStorage(uneven, 3), { usedBytes: 10, totalBytes: 100 });
-  t.deepEqual(usableStorage(Array(6).fill(host(128, 100, 10)), 3), { usedBytes: 20, totalBytes: 200 });
-  t.deepEqual(usableStorage([], 3), { usedBytes: 0, totalBytes: 0 });
+  t.deepEqual(usableStorage(uneven, 3), { usedBytes: 10, freeBytes: 90, totalBytes: 100 });
+  t.deepEqual(usableStorage(Array(6).fill(host(128, 100, 10)), 3), {
+    usedBytes: 20,
+    freeBytes: 180,
+    totalBytes: 200,
+  });
+  t.deepEqual(usableStorage([], 3), { usedBytes: 0, freeBytes: 0, totalBytes: 0 });
 });

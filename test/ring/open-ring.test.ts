@@ -1,4 +1,7 @@
 import test from 'ava';
+import { layoutQuorums } from '../../agent/cluster/loss/quorums.ts';
+import { whyNeeded } from '../../agent/cluster/loss/spare.ts';
+import { lossOf } from '../../agent/cluster/loss/without.ts';
 import { fixedFormats } from '../../agent/membership/formats.ts';
 import { type OwnMembers, openMembers } from '../../agent/membership/members.ts';
 import { loopbackSettings } from '../../agent/membership/settings.ts';
@@ -686,6 +689,9 @@ test('ring: a drained host leaves the layout, stays a member that is there, and 
   );
 });
 
+const needOf = (asked, { self }, isAway = () => false) =>
+  whyNeeded(lossOf(layoutQuorums(asked.ring)), self, isAway);
+
 test('ring: a drained host that keeps its replica is spared once it is released', async (t) => {
   using house = town(fixedFormats(5));
   const [a, b] = [await house.start(0), await house.start(1)];
@@ -695,7 +701,7 @@ test('ring: a drained host that keeps its replica is spared once it is released'
   t.deepEqual(b.ring.retained(), [b.self]);
   t.true(await a.ring.release(b.self, 'ada'));
   await settled('one', [a, b], [a]);
-  t.notThrows(() => a.ring.checkSpare(b.self, (host) => host !== b.self));
+  t.falsy(needOf(a, b));
 });
 
 test('ring: a host that is down in maintenance is given up only when the maintenance ends', async (t) => {
@@ -709,10 +715,6 @@ test('ring: a host that is down in maintenance is given up only when the mainten
   await settled('three', [a, b, c]);
   let away = c.self;
   for (const { ring } of [a, b, c]) ring.followMaintenance(() => away);
-  t.truthy(
-    a.ring.needOf(b.self, (host) => host !== b.self),
-    'so an expired host stays meanwhile',
-  );
   await house.leave(c);
   await until('it is down', () => !a.members.isReachable(c.self));
   t.like(a.ring.plan(), { next: null, coming: [] });
@@ -726,18 +728,16 @@ test('ring: a host that the live layouts need is not spared, until it was draine
   const a = await house.start(0);
   const b = await house.start(1);
   await settled('two', [a, b]);
-  const isLeft = (host: HostId): boolean => host !== b.self;
-  t.throws(() => a.ring.checkSpare(b.self, isLeft), { code: 'CONFLICT', message: /Drain it first/ });
+  t.regex(needOf(a, b), /has 2 voters, and 2 have to/);
   await a.ring.drain(b.self, true, 'ada');
   await settled('one', [a, b], [a]);
-  t.notThrows(() => a.ring.checkSpare(b.self, isLeft));
+  t.falsy(needOf(a, b));
 });
 
 test('ring: a host whose time on the roster has run out is needed until the others have its share', async (t) => {
   using house = town();
   const [a, b, c] = await startThree(house);
-  const isNeeded = (): boolean =>
-    a.ring.needOf(c.self, (host) => host !== c.self && !house.roster.isOver(host)) !== undefined;
+  const isNeeded = (): boolean => needOf(a, c, house.roster.isOver) !== undefined;
   t.false(isNeeded(), 'two of three are a quorum');
   house.roster.expire(b.self);
   t.true(isNeeded());

@@ -31,7 +31,6 @@ const open = (live, more = {}) => {
     moving: { now: null },
     history: () => history,
     newest: () => live.at(-1),
-    hostInMaintenance() {},
     heldZones: () => [],
     agreeSoon() {},
     impose: (layout) => live.push(layout) > 0,
@@ -80,18 +79,6 @@ test('the plan counts what a replacement would copy, and has no next version wit
   ];
   const next = { version: 2, reason: 'why', replicas: 1, members, partitionsToMove: 8 };
   t.deepEqual(planOf([memberOf(a), memberOf(b, 0)]).next, next);
-});
-
-test('absent owners are named only where a quorum is lost, and a host in maintenance spares no other', (t) => {
-  const ring = open([three], { hostInMaintenance: () => b });
-  const absent = (...down) => ring.absentOwners((host) => !down.includes(host)).sort();
-  t.deepEqual([absent(c), absent(b, c)], [[], [b, c]]);
-  t.deepEqual(
-    ring.ownerSetsOfAll().map(({ quorum }) => quorum),
-    Array(8).fill(2),
-  );
-  t.notThrows(() => ring.checkSpare(b, () => true));
-  t.throws(() => ring.checkSpare(c, () => true), { code: 'CONFLICT', message: /3 voters, and 2 have to/ });
 });
 
 test('replicas are 1 to 7, and only a drained host is released, once', async (t) => {

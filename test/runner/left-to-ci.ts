@@ -27,6 +27,7 @@ const byReason = {
     'peer/idle-connections',
   ],
   'whole agents, whose seeds have the same laws': [
+    'sim/whole/last-copies',
     'sim/whole/sick-host',
     'sim/whole/sites',
     'sim/whole/unlock',

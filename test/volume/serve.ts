@@ -1,4 +1,5 @@
 /** Block Storage on several hosts behind real HTTP. They share tables and disks in memory, images and an object store. */
+
 import { setImmediate as nextTick } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { fixedFormats } from '../../agent/membership/formats.ts';
@@ -7,6 +8,7 @@ import { backups, snapshots, volumes } from '../../agent/volume/model/collection
 import { jobs } from '../../agent/volume/model/jobs.ts';
 import { openStore } from '../../agent/volume/model/store.ts';
 import { openVolumes, type VolumeService } from '../../agent/volume/open-volumes.ts';
+import { GiB } from '../../proto/units.ts';
 import { fakeDisks } from '../fake/disks.ts';
 import { exchange } from '../fake/exchange.ts';
 import { fakeRuntime } from '../fake/http.ts';
@@ -90,6 +92,7 @@ export const openCluster = async (t, formatLevel?: number) => {
       objects: swift.objects,
       journal: swift.journal,
       requireWritable,
+      storage: () => ({ usedBytes: 300 * GiB, freeBytes: 700.5 * GiB, totalBytes: 1000.5 * GiB }),
     };
     let service: VolumeService;
     const api = await startApi((http) => {

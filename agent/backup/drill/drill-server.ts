@@ -17,7 +17,7 @@ import { type Failure, failureOf } from '../restore/source/target-error.ts';
 import { awaitGuest } from './await-guest.ts';
 import type { DrillParts } from './parts.ts';
 import { drillId, drills, type Job, jobs, type Outcome, type Result } from './records.ts';
-import { spareStorageBytes, surveyBackup } from './survey-backup.ts';
+import { surveyBackup } from './survey-backup.ts';
 
 /** The job removes its project. This is the last resort, and must outlast the restore of a large server. */
 const lifetimeMs = 14 * dayMs;
@@ -78,7 +78,7 @@ export const drillServer = async (
       return result('unchecked', `A server of the hypervisor ${record.driver} cannot be copied`);
     if (record.flavor.memoryMiB * MiB > (target.drillMemoryBytes ?? Number.POSITIVE_INFINITY))
       return result('unchecked', 'It has more memory than drills may use');
-    if (totalBytes > spareStorageBytes(parts.members))
+    if (totalBytes > parts.storage().freeBytes / 2)
       return postponed('The cluster has too little free storage. A drill takes at most half of it');
     const why = await parts.whyNoSpareRoom(record);
     if (why) return postponed('The cluster has no memory to spare', why);

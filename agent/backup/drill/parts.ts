@@ -1,4 +1,5 @@
 /** What drills work with. */
+import type { UsableStorage } from '../../../proto/usable-storage.ts';
 import { type Compute, drillCheckOf, type Guests, type Server } from '../../compute/port.ts';
 import type { Rows } from '../../table/port.ts';
 import type { Store } from '../../table/transaction/port.ts';
@@ -9,6 +10,7 @@ export interface DrillParts extends RestoreParts, Pick<Compute, 'whyNoSpareRoom'
   readonly archives: RestoreParts['archives'] & Pick<Archives, 'newestId'>;
   readonly guests: Pick<Guests, 'answers' | 'consoleLog' | 'screenshot'>;
   readonly store: Store;
+  storage(): UsableStorage;
   /** By server and target. */
   readonly screens: Rows<{ readonly png: Uint8Array }>;
 }

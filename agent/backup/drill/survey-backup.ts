@@ -1,7 +1,6 @@
 /** What the newest backup at a target has of a server, and whether the cluster can store a copy of that. */
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import { type Server, volumesOf } from '../../compute/port.ts';
-import type { Members } from '../../membership/port.ts';
 import type { Manifest } from '../archive/port.ts';
 import type { ServerItem } from '../items.ts';
 import type { Target } from '../port.ts';
@@ -11,8 +10,6 @@ import { findEntry } from '../restore/source/source.ts';
 import { once } from '../restore/source/target-error.ts';
 import { storedBytes } from '../run/chunk-sender.ts';
 import type { DrillParts } from './parts.ts';
-
-const usualReplicas = 3;
 
 /**
  * Throws TargetError, DAMAGED, and NOT_FOUND if the backup lacks the server. `id` is the newest by the cluster's own record: in the
@@ -47,14 +44,4 @@ export const surveyBackup = async (
   for (const each of [entry, ...volumes])
     for await (const chunk of each.chunks()) totalBytes += storedBytes(chunk);
   return { manifest, item, totalBytes };
-};
-
-/** Half of what is free, after replication. */
-export const spareStorageBytes = (members: Pick<Members, 'list'>): number => {
-  const free = members
-    .list()
-    .flatMap(({ state, card, vitals }) =>
-      state === 'alive' && card?.capacityBytes && vitals ? vitals.storageFreeBytes : [],
-    );
-  return free.reduce((sum, bytes) => sum + bytes, 0) / Math.min(free.length || 1, usualReplicas) / 2;
 };

@@ -27,6 +27,8 @@ const onsetMsOf = (code: string, { delayMs, plannedMs }: Delays): number => {
     HOST_SILENT: 3 * delayMs,
     HOST_STOPPED: plannedMs,
     FAILOVER_NO_ROOM: plannedMs,
+    ZONE_NO_ROOM: plannedMs,
+    VOTERS_NOT_SPREAD: Math.max(plannedMs, hourMs),
     HOST_DOWN_IN_MAINTENANCE: Math.max(plannedMs, hourMs),
     HOST_DRAINED: Math.max(plannedMs, hourMs),
     LAYOUT_PAUSED: Math.max(plannedMs, hourMs),

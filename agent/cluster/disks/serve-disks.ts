@@ -5,7 +5,7 @@ import type { Api } from '../../http/frame.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Rpc } from '../../peer/port.ts';
 import { askHost } from '../ask-host.ts';
-import { findHost } from '../serve-hosts.ts';
+import { findHost } from '../find-host.ts';
 import type { HostDisks } from './host-disks.ts';
 
 export const serveDisks = (

@@ -10,8 +10,9 @@
  */
 import type { HostId } from '../../../proto/ids.ts';
 import type { HostMoves } from '../../../proto/rest/cluster/host.ts';
+import { lossOf, type Quorum } from '../loss/without.ts';
 import { nameList, plural, shortList } from '../wording.ts';
-import { batchSizeMax, type Group, planBatch } from './batch.ts';
+import { batchSizeMax, planBatch } from './batch.ts';
 import { isActive, type Report, type RolloutRecord, type Step, type Turn } from './record.ts';
 
 export interface HostSight {
@@ -32,7 +33,7 @@ export interface Sight {
   readonly hosts: readonly HostSight[];
   /** Why the cluster cannot spare another host now. */
   readonly hazard: string | undefined;
-  groups(): readonly Group[];
+  quorums(): readonly Quorum[];
 }
 
 const at = ({ note: _, ...turn }: Turn, step: Step, note?: string): Turn => ({
@@ -103,7 +104,7 @@ const rebootTurn = ({ state }: RolloutRecord, turn: Turn, host: HostSight): Turn
 };
 
 /** With no host active: begins the next ones, or ends the rollout. */
-const goOn = (rollout: RolloutRecord, { hosts, hazard, groups }: Sight): RolloutRecord => {
+const goOn = (rollout: RolloutRecord, { hosts, hazard, quorums }: Sight): RolloutRecord => {
   const isUndo = rollout.state === 'undoing';
   const inStep = (wanted: Step): HostSight[] =>
     hosts.filter(({ hostId }) =>
@@ -124,7 +125,7 @@ const goOn = (rollout: RolloutRecord, { hosts, hazard, groups }: Sight): Rollout
   const isAlone = rollout.kind === 'reboot' || inStep('done').length === 0;
   const batch = planBatch(
     left.filter(({ report }) => report).map(({ hostId }) => hostId),
-    groups(),
+    lossOf(quorums()),
     unwell.filter((host) => !host.report || !left.includes(host)).map(({ hostId }) => hostId),
     isAlone ? 1 : batchSizeMax(hosts.length),
   );

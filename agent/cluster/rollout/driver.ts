@@ -13,7 +13,6 @@ import { shardOf } from '../../table/transaction/keys.ts';
 import type { Store } from '../../table/transaction/port.ts';
 import { beginMaintenance, type MaintenanceParts, movesOf, whyUnwell } from '../host-maintenance.ts';
 import { advance, type HostSight, type Sight } from './advance.ts';
-import { groupsOf } from './batch.ts';
 import { askTimeoutMs, restartMsMax, roundMs, roundMsPerHost } from './limits.ts';
 import {
   idleMarkOf,
@@ -30,7 +29,6 @@ import {
 export interface DriverParts extends MaintenanceParts {
   readonly runtime: Runtime;
   readonly rpc: Rpc;
-  readonly ring: Parameters<typeof groupsOf>[0];
   readonly store: Store;
   readonly content: Pick<ContentStore, 'release'>;
 }
@@ -120,7 +118,7 @@ export const driveRollout =
       return {
         hosts: await Promise.all(order.map(seeHost)),
         hazard: await hazardOf({ ...parts, askHealth: async () => health }, 1),
-        groups: () => groupsOf(parts.ring, parts.codesInUse()),
+        quorums: parts.quorums,
       };
     };
 

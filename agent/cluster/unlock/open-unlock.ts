@@ -2,10 +2,12 @@
 import { asShoalError, ShoalError } from '../../../proto/error.ts';
 import { type CheckResult, hostFinding } from '../../../proto/finding.ts';
 import type { HostEncryption } from '../../../proto/host-encryption.ts';
+import type { HostId } from '../../../proto/ids.ts';
 import type { UnlockOutcome } from '../../../proto/rest/cluster/unlock.ts';
 import { minuteMs, secondMs } from '../../../proto/units.ts';
 import { openNap } from '../../base/nap.ts';
 import { serial } from '../../base/serial.ts';
+import type { Voters } from '../../register/voters.ts';
 import { startReconciler } from '../../runtime/reconciler.ts';
 import { blockersTimeoutMs } from '../rollout/limits.ts';
 import { readBinding, secretsFile } from './binding.ts';
@@ -24,6 +26,8 @@ export type UnlockParts = Omit<VolumeParts & TangParts, 'bootFolder' | 'survey' 
 export interface Unlock {
   /** Undefined if no directory is encrypted. */
   encryption(): HostEncryption | undefined;
+  /** Those of the binding, as of the last try. */
+  peers(): Voters | undefined;
   findings(): CheckResult[];
   /** Tries the binding now. A try that does not end in time counts as failed. */
   check(): Promise<Verdict>;
@@ -54,6 +58,7 @@ export const openUnlock = (given: UnlockParts): Unlock => {
   const lock = serial('the binding', waitersMax);
   const isOn = (): boolean => !!parts && given.files.exists(secretsFile(parts));
   let verdict: Verdict | undefined;
+  let bound: HostId[] | undefined;
   let last = { inputs: '', dueMs: 0, retryMs: tickMs };
 
   const inputsOf = (own: VolumeParts): string =>
@@ -70,7 +75,10 @@ export const openUnlock = (given: UnlockParts): Unlock => {
     verdict = await follow(parts).catch(({ message }: Error) => ({ ...allClear, reboot: [message] }));
     // A peer that was silent for a moment keeps its old key in the binding, and the inputs may not change again.
     const hasOldKeys = await readBinding(parts).then(
-      (binding) => binding?.peers.some(({ generation }) => generation < parts.generation()),
+      (binding) => {
+        bound = binding?.peers.map(({ hostId }) => hostId as HostId);
+        return binding?.peers.some(({ generation }) => generation < parts.generation());
+      },
       () => true,
     );
     const isWell = verdict.reboot.length + verdict.risks.length === 0 && !hasOldKeys;
@@ -111,6 +119,7 @@ export const openUnlock = (given: UnlockParts): Unlock => {
       if (plain.length > 0) return 'partial';
       return verdict?.reboot.length === 0 ? 'peers' : 'passphrase';
     },
+    peers: () => verdict && bound && { hosts: bound, quorum: thresholdOf(bound.length) },
     findings() {
       const { reboot, risks } = verdict ?? allClear;
       const problem = tang?.problem();

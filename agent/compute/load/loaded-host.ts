@@ -55,32 +55,54 @@ export const tallyOf = (host: LoadedHost, guests = host.guests): Tally => {
   };
 };
 
+/** Further limits on where a server may fail over to. */
+export interface Mates {
+  allows(guest: Guest, hostId: string): boolean;
+  place(guest: Guest, hostId: string): void;
+}
+
 /**
- * Gives the memory of the servers that would find no room if a host failed. Like failover, it puts each on the host
- * with most free memory. `findUnplaceable` knows more rules, but takes too long to run for every host and every move.
+ * The guests that would find no room. Like failover, it puts each on the host with most free memory. `findUnplaceable`
+ * knows more rules, but needs the servers' records, and takes too long to run for every host and every move.
  */
+export const strandedOf = (
+  emptiestFirst: readonly Tally[],
+  guests: readonly Guest[],
+  mates: Mates,
+): Guest[] => {
+  const taken = new Map<Tally, Pick<Tally, 'freeVcpus' | 'freeMiB' | 'freeDevices'>>();
+  return guests.filter((guest) => {
+    const { vcpus, claimMiB, allowedHosts, devices = [] } = guest;
+    let [best, bestMiB]: [Tally | undefined, number] = [undefined, claimMiB - 1];
+    for (const host of emptiestFirst) {
+      if (host.freeMiB <= bestMiB) break;
+      const { freeVcpus, freeMiB, freeDevices } = taken.get(host) ?? host;
+      if (devices.length > 0 && subtractDevices(devices, freeDevices).length > 0) continue;
+      if (
+        freeMiB > bestMiB &&
+        freeVcpus >= vcpus &&
+        allowedHosts.has(host.id) &&
+        mates.allows(guest, host.id)
+      )
+        [best, bestMiB] = [host, freeMiB];
+    }
+    if (!best) return true;
+    taken.set(best, {
+      freeVcpus: (taken.get(best) ?? best).freeVcpus - vcpus,
+      freeMiB: bestMiB - claimMiB,
+      freeDevices: subtractDevices((taken.get(best) ?? best).freeDevices, devices),
+    });
+    mates.place(guest, best.id);
+    return false;
+  });
+};
+
+/** Gives the memory of the servers that would find no room if a host failed. */
 export const strandedAmong = (hosts: readonly Tally[]): ((failed: Tally) => number) => {
   const emptiestFirst = hosts.toSorted((a, b) => b.freeMiB - a.freeMiB);
-  return (failed) => {
-    const taken = new Map<Tally, Pick<Tally, 'freeVcpus' | 'freeMiB' | 'freeDevices'>>();
-    let strandedMiB = 0;
-    for (const { vcpus, claimMiB, allowedHosts, devices = [] } of failed.failingOver) {
-      let [best, bestMiB]: [Tally | undefined, number] = [undefined, claimMiB - 1];
-      for (const host of emptiestFirst) {
-        if (host.freeMiB <= bestMiB) break;
-        const { freeVcpus, freeMiB, freeDevices } = taken.get(host) ?? host;
-        if (devices.length > 0 && subtractDevices(devices, freeDevices).length > 0) continue;
-        if (freeMiB > bestMiB && freeVcpus >= vcpus && host.id !== failed.id && allowedHosts.has(host.id))
-          [best, bestMiB] = [host, freeMiB];
-      }
-      if (best)
-        taken.set(best, {
-          freeVcpus: (taken.get(best) ?? best).freeVcpus - vcpus,
-          freeMiB: bestMiB - claimMiB,
-          freeDevices: subtractDevices((taken.get(best) ?? best).freeDevices, devices),
-        });
-      else strandedMiB += claimMiB;
-    }
-    return strandedMiB;
-  };
+  return (failed) =>
+    strandedOf(emptiestFirst, failed.failingOver, { allows: (_, id) => id !== failed.id, place() {} }).reduce(
+      (sum, { claimMiB }) => sum + claimMiB,
+      0,
+    );
 };

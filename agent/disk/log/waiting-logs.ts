@@ -4,9 +4,14 @@
  */
 import { ShoalError } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
+import { mapLimit } from '../../base/map-limit.ts';
+import type { ReadOptions } from '../../table/port.ts';
 import { paced } from '../../table/rows/paced.ts';
 import type { Parts } from '../parts.ts';
-import { type DiskRecord, requireReady, type Segment, shards } from '../record.ts';
+import { type DiskRecord, requireReady, type Segment, shardOf, shards } from '../record.ts';
+import { type LogPlace, placeOf } from './placement.ts';
+
+const shardsAtOnce = 8;
 
 export interface WaitingLog {
   readonly diskId: string;
@@ -17,6 +22,12 @@ export interface WaitingLog {
 }
 
 export interface WaitingLogs {
+  /** The segments of all disks, but for those that an operator has given up. Throws QUORUM_MISSED. */
+  openLogs(options?: ReadOptions): Promise<(LogPlace & { readonly isWaiting: boolean })[]>;
+  ownerOf(
+    diskId: string,
+    options?: ReadOptions,
+  ): Promise<Pick<WaitingLog, 'projectId' | 'writerId'> | undefined>;
   /** Among the disks that this host looks after. It reads all their records. */
   waitingLogs(signal: AbortSignal): Promise<WaitingLog[]>;
   /**
@@ -41,6 +52,25 @@ export const openWaitingLogs = (
   { runtime, records, hosts }: Pick<Parts, 'runtime' | 'records' | 'hosts'>,
   poke: (diskId: string) => void,
 ): WaitingLogs => ({
+  async openLogs(options) {
+    const logsIn = async (shard: string) =>
+      (await Array.fromAsync(records.list(shard, options))).flatMap(({ id, segments }) =>
+        segments.flatMap((segment) =>
+          segment.givenUp && !segment.waitsFor
+            ? []
+            : { ...placeOf(id, segment), isWaiting: !!segment.waitsFor },
+        ),
+      );
+    return (await mapLimit(shards, shardsAtOnce, logsIn)).flat();
+  },
+  async ownerOf(diskId, options) {
+    for await (const { id, projectId, lastWriter } of records.list(shardOf(diskId), {
+      ...options,
+      prefix: diskId,
+    }))
+      if (id === diskId) return { projectId, writerId: lastWriter?.id };
+    return undefined;
+  },
   async waitingLogs(signal) {
     const found: WaitingLog[] = [];
     for (const shard of shards.filter((each) => hosts.leads(each)))

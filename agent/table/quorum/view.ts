@@ -21,6 +21,12 @@ export const viewOf = (ring: ViewRing, place: Pick<Place, 'partition'>): View =>
   sets: ring.ownerSets(place.partition),
 });
 
+/** The oldest owners are the ones that surely have rows. */
+export const withAnyCopy = ({ layout, sets }: View): View => ({
+  layout,
+  sets: sets.slice(0, 1).map((set) => ({ ...set, quorum: 1 })),
+});
+
 /** `work` may run several times: it must be harmless to do twice. */
 export const withView = async <T>(
   world: { readonly ring: ViewRing; readonly timers: Pick<Timers, 'after'> },

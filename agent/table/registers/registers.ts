@@ -7,7 +7,7 @@ import { migratingCodec } from '../../membership/migrations.ts';
 import type { Chance } from '../../runtime/ports.ts';
 import { combinedChangesMax, rowBytesMax, rowWaitersMax } from '../limits.ts';
 import type { RegisterSchema, Registers } from '../port.ts';
-import { withView } from '../quorum/view.ts';
+import { withAnyCopy, withView } from '../quorum/view.ts';
 import { readPage } from '../rows/pages.ts';
 import type { Coordinator } from '../rows/read-row.ts';
 import { digestGroup } from '../rows/tally.ts';
@@ -105,7 +105,9 @@ export const openRegisters = <Row>(world: RegisterCoordinator, schema: RegisterS
       const place = world.findPlace(schema.name, partitionKey);
       const page = await withView(world, place, (view) =>
         readPage(world, {
-          ...{ place, view, range },
+          place,
+          view: range.fromAnyCopy ? withAnyCopy(view) : view,
+          range,
           bytesOf: (state) =>
             state.kind === 'register' ? unwrapValue(state.accepted?.value ?? null) : undefined,
           settle: (sortKey) => bytesAt(place, sortKey),

@@ -10,7 +10,7 @@
  */
 import { mapLimit } from '../../base/map-limit.ts';
 import type { Runtime } from '../../runtime/ports.ts';
-import type { Entry, Registers, Tables } from '../port.ts';
+import type { Entry, ReadOptions, Registers, Tables } from '../port.ts';
 import { batchRecords, paced } from '../rows/paced.ts';
 import { walkRows } from '../rows/walk-rows.ts';
 import { shardOf } from './keys.ts';
@@ -72,8 +72,8 @@ export class Cells {
     return this.table(table).get(partitionKey, sortKey);
   }
 
-  list(table: string, partitionKey: string): Promise<Entry<Cell>[]> {
-    return Array.fromAsync(walkRows(this.table(table), partitionKey, { limit: pageRows }));
+  list(table: string, partitionKey: string, options?: ReadOptions): Promise<Entry<Cell>[]> {
+    return Array.fromAsync(walkRows(this.table(table), partitionKey, { limit: pageRows, ...options }));
   }
 
   digest(table: string, partitionKey: string): Promise<string | undefined> {

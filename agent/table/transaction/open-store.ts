@@ -2,7 +2,7 @@ import { asShoalError, ShoalError } from '../../../proto/error.ts';
 import { backoffMs } from '../../base/backoff.ts';
 import { keyedSerial } from '../../base/serial.ts';
 import type { Runtime } from '../../runtime/ports.ts';
-import type { Tables } from '../port.ts';
+import type { ReadOptions, Tables } from '../port.ts';
 import { Attempt } from './attempt.ts';
 import { Cells } from './cells.ts';
 import { memoize, uniqueKeys } from './keys.ts';
@@ -21,11 +21,13 @@ export interface StoreParts {
   announce(ids: readonly string[]): void;
 }
 
-const openReader = (cells: Cells): Reader => {
+const openReader = (cells: Cells, options?: ReadOptions): Reader => {
   const get = memoize(async (key: Key) => (await cells.visible(key, await cells.get(key)))?.value);
   const list = memoize(async (partition: readonly [string, string]) => {
-    const entries = await cells.list(...partition);
-    const versions = entries.map(({ sortKey, row }) => cells.visible([...partition, sortKey], row));
+    const entries = await cells.list(...partition, options);
+    const versions = entries.map(({ sortKey, row }) =>
+      options?.fromAnyCopy ? row.committed : cells.visible([...partition, sortKey], row),
+    );
     return (await Promise.all(versions)).flatMap((version) => (version ? [version.value] : []));
   });
   return {
@@ -79,7 +81,7 @@ export const openTransactions = <Table extends string>(
   };
 
   return {
-    reader: () => openReader(cells),
+    reader: (options) => openReader(cells, options),
     transact: (queue, work) => queues.run(queue, () => retry(work)),
     walk: <Value>(table: Table, partitionKey: string, signal?: AbortSignal) =>
       cells.walk(table, partitionKey, signal) as AsyncIterable<Value>,

@@ -1,5 +1,7 @@
 /** Serializable transactions over several registers. See docs/design/network-records.md. */
+
 import type { Chance } from '../../runtime/ports.ts';
+import type { ReadOptions } from '../port.ts';
 
 export type Key<Table extends string = string> = readonly [
   table: Table,
@@ -25,7 +27,8 @@ export interface Transaction<Table extends string = string> extends Reader<Table
 }
 
 export interface Store<Table extends string = string> {
-  reader(): Reader<Table>;
+  /** The options apply to its lists. */
+  reader(options?: ReadOptions): Reader<Table>;
   /**
    * Applies all writes of `work` or none. `work` may run several times, so it must have no other effects.
    * Transactions with the same `queue` are likely to conflict, so this host runs them one at a time.

@@ -14,8 +14,6 @@ import { type Call, flagOf, type Serve } from './call.ts';
 import { inScope, listAnswer } from './list-dialect.ts';
 import { backendName, linksOf, poolName, timeOf } from './views.ts';
 
-const copiesMax = 3;
-
 /** Clients decide by these names and aliases which calls to use. */
 const extensions = Object.entries({
   'os-admin-actions': 'AdminActions',
@@ -93,18 +91,13 @@ const servicesOf = async ({ zones, runtime }: Call) => {
   }));
 };
 
-/** Usable space: the hosts' space divided by the number of copies. */
-const poolCapabilities = ({ members }: Call) => {
-  const hosts = members.list().flatMap(({ vitals }) => vitals ?? []);
-  const usableGib = (bytes: readonly number[]): number =>
-    Math.floor(
-      bytes.reduce((sum, each) => sum + each, 0) / Math.min(copiesMax, hosts.length || 1) / gibBytes,
-    );
+const poolCapabilities = ({ storage }: Call) => {
+  const { totalBytes, freeBytes } = storage();
   return {
     ...capabilities,
     volume_backend_name: 'shoal',
-    total_capacity_gb: usableGib(hosts.map((host) => host.storageUsedBytes + host.storageFreeBytes)),
-    free_capacity_gb: usableGib(hosts.map((host) => host.storageFreeBytes)),
+    total_capacity_gb: Math.floor(totalBytes / gibBytes),
+    free_capacity_gb: Math.floor(freeBytes / gibBytes),
   };
 };
 

@@ -35,7 +35,7 @@ export const openStore = (
   );
   const isEnabled = (): boolean => formats.has('volumes');
   return {
-    reader: () => (isEnabled() ? store.reader() : emptyReader),
+    reader: (options) => (isEnabled() ? store.reader(options) : emptyReader),
     async transact(queue, work) {
       formats.require('volumes', 'change volumes');
       return store.transact(queue, work);

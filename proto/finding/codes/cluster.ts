@@ -12,6 +12,7 @@ export const clusterCodes = {
     'If this lasts, check that it can reach the other hosts.',
   ),
   LAYOUT_VOTERS_LOST: warning('Too few hosts are left to agree on a new layout', startHosts),
+  ROSTER_VOTERS_LOST: warning('Too few hosts are left to agree that a host joins or is removed', startHosts),
   LAYOUT_PAUSED: warning(
     'An operator has paused the layout',
     'Resume the layout when you have finished changing hosts.',
@@ -32,12 +33,32 @@ export const clusterCodes = {
     'Give three hosts storage, and keep three replicas or more with "shoal layout replicas".',
   ),
   ZONE_NEEDED_FOR_QUORUM: info(
-    'The loss of one zone would leave data without a quorum. This is advice, and health stays green',
+    'The cluster has two zones, and the loss of one would leave data without a quorum. This is advice, and health stays green',
     'To survive the loss of a zone, put hosts with storage into three zones or more.',
   ),
   ZONE_HELD: warning(
     'A whole zone is down, and stays in the layout because replacing its replicas would fill other hosts or double their data',
     'Start its hosts. If they are lost, add hosts or make room, and then remove each with "shoal host remove".',
+  ),
+  ZONE_AT_RISK: warning(
+    'The cluster has three zones or more, but the loss of one would leave data without a quorum, or lose it',
+    'Put hosts with storage into three zones, and keep 3, 5 or 7 replicas. An erasure code needs so many zones that none has more fragments than the code has parity. A host without --zone is a zone of its own.',
+  ),
+  VOTERS_NOT_SPREAD: warning(
+    'The loss of one host, or of one of three zones, would leave too few voters on the layout or the roster',
+    'The votes move by themselves once all hosts are up and upgraded.',
+  ),
+  ZONE_NO_ROOM: warning(
+    'The cluster has three zones or more, and the servers of one would not fit on the others',
+    'Add a host to another zone, delete or shrink servers, or set shoal:failover=false on those that may stay down. Stopped servers count too.',
+  ),
+  ZONE_ROOM_UNKNOWN: info(
+    'A host has not reported its servers, so health cannot tell whether those of a zone would fit on the others',
+    checkLoad,
+  ),
+  ZONE_NEEDED_TO_UNLOCK: info(
+    'Without one zone, an encrypted host in another has too few peers to unlock at boot. This is advice, and health stays green',
+    'Add hosts to the smaller zones, or keep the passphrase at hand.',
   ),
   ERASURE_CODE_CROWDED: warning('An erasure code needs more hosts than there are', 'Invite another host.'),
 

@@ -31,6 +31,14 @@ export const storageCodes = {
     'Metadata and small objects take over 80% of the space that they can have on a host',
     'Enlarge the disk of its data directory, add a host, or delete objects. A chunk disk does not help.',
   ),
+  STORAGE_LIMITED: info(
+    'A small zone or host must store more than its share, and so limits the whole cluster. This is advice, and health stays green',
+    'Add a disk or a host there. Zones need about equal storage.',
+  ),
+  CAPACITY_EXCEEDED: warning(
+    'A host stores more than its capacityBytes',
+    'Add a disk to it or a host to its zone, delete data, or raise its capacityBytes if the disks have room.',
+  ),
   STORAGE_FILLING: warning(
     'A host has under 20% of its storage left',
     'Add a host or a disk, or delete data. Limit the largest projects with "shoal quota set".',

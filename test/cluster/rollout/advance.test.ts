@@ -1,23 +1,34 @@
 import test from 'ava';
+import { knownQuorums } from '../../../agent/cluster/loss/quorums.ts';
+import { lossOf } from '../../../agent/cluster/loss/without.ts';
 import { advance } from '../../../agent/cluster/rollout/advance.ts';
-import { batchSizeMax, groupsOf, planBatch } from '../../../agent/cluster/rollout/batch.ts';
+import { batchSizeMax, planBatch } from '../../../agent/cluster/rollout/batch.ts';
+import { majorityOf } from '../../../agent/register/voters.ts';
 import { prng } from '../../sim/prng.ts';
 import { layouts, testRing } from '../../table/network.ts';
 
 const namesOf = (count) => Array.from({ length: count }, (_, at) => `h${at + 1}`);
 const ringOf = (hosts, partitions) => testRing('h1', layouts([{ version: 1, hosts }]), partitions, 0, 4);
+const votersOf = (hosts) => ({ voters: () => majorityOf(hosts.slice(0, 5)) });
+const quorumsOf = (ring, hosts, codes = []) =>
+  knownQuorums(Object.assign(ring, votersOf(hosts)), votersOf(hosts.toReversed()), codes);
 
-test('batches: every row keeps its quorum and every stripe can be written, also with a host down', (t) => {
+test('batches: rows and votes keep their quorums and every stripe can be written, also with a host down', (t) => {
   const random = prng(56);
   for (const count of [3, 7, 30, 60]) {
     const hosts = namesOf(count);
     const ring = ringOf(hosts, 32);
-    const groups = groupsOf(ring, count > 6 ? [{ data: 4, parity: 2 }] : []);
+    const without = lossOf(quorumsOf(ring, hosts, count > 6 ? [{ data: 4, parity: 2 }] : []));
     for (let round = 0; round < 10; round++) {
       const order = hosts.toSorted(() => random.random() - 0.5);
       const down = order.splice(0, round % 2);
-      const away = [...down, ...planBatch(order, groups, down, count)];
+      const away = [...down, ...planBatch(order, without, down, count)];
       const up = (owners) => owners.filter((host) => !away.includes(host)).length;
+      for (const { hosts: voters, quorum } of [
+        votersOf(hosts).voters(),
+        votersOf(hosts.toReversed()).voters(),
+      ])
+        t.true(up(voters) >= quorum);
       for (let partition = 0; partition < ring.rowPartitionCount; partition++) {
         t.true(ring.ownerSets(partition).every(({ owners, quorum }) => up(owners) >= quorum));
         if (count > 6 && partition < ring.partitionCount)
@@ -28,9 +39,9 @@ test('batches: every row keeps its quorum and every stripe can be written, also 
 });
 
 test('batches: two hosts go one at a time, and neither while the other is down', (t) => {
-  const groups = groupsOf(ringOf(['h1', 'h2'], 4), []);
-  t.deepEqual(planBatch(['h1', 'h2'], groups, [], 2), ['h1']);
-  t.deepEqual(planBatch(['h1'], groups, ['h2'], 2), []);
+  const without = lossOf(quorumsOf(ringOf(['h1', 'h2'], 4), ['h1', 'h2']));
+  t.deepEqual(planBatch(['h1', 'h2'], without, [], 2), ['h1']);
+  t.deepEqual(planBatch(['h1'], without, ['h2'], 2), []);
 });
 
 const sightOf = (hosts, change = {}) => ({
@@ -41,7 +52,7 @@ const sightOf = (hosts, change = {}) => ({
     faults: new Map(),
     ...change[name],
   })),
-  groups: () => groupsOf(ringOf(hosts, 64), []),
+  quorums: () => quorumsOf(ringOf(hosts, 64), hosts),
 });
 const rolloutOf = (hosts, steps = {}) => ({
   kind: 'upgrade',

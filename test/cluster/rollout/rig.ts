@@ -1,8 +1,10 @@
 /** Hosts with the real rollouts and job runner, on one set of tables. Their machines are models of `guard.sh` and of a reboot. */
 
+import { layoutQuorums } from '../../../agent/cluster/loss/quorums.ts';
 import { trialSeconds } from '../../../agent/cluster/rollout/limits.ts';
 import { openRollouts } from '../../../agent/cluster/rollout/open-rollouts.ts';
 import { fixedFormats } from '../../../agent/membership/formats.ts';
+import { majorityOf } from '../../../agent/register/voters.ts';
 import { ShoalError } from '../../../proto/error.ts';
 import { fakeRuntime } from '../../fake/http.ts';
 import { steadyTimers } from '../../fake/steady-time.ts';
@@ -136,10 +138,9 @@ export const openRig = (t, size = 3) => {
           get: (id) => memberOf(byId(id)),
           isReachable: (id) => byId(id)?.agent !== undefined,
         },
-        ring,
-        layout: { describe: () => ({ members: hosts.map(memberOf) }), needOf() {} },
+        layout: { describe: () => ({ members: hosts.map(memberOf) }) },
         maintenance,
-        codesInUse: () => [],
+        quorums: () => layoutQuorums(Object.assign(ring, { voters: () => majorityOf([]) })),
         askHealth: async () => ({ details: hosts.flatMap(({ findings }) => findings) }),
         tables: shared,
         formats: fixedFormats(),

@@ -1,11 +1,11 @@
 /** The three things that a host can run out of: what it uses now, and what its servers may use. */
 import type { Host } from '../../../../proto/rest/cluster/host.ts';
+import { usableStorage } from '../../../../proto/usable-storage.ts';
 import type { UsageById } from '../live-usage.ts';
 import { bytes, count, mebibytes, none, percent, plural } from '../ui/format.ts';
 import { type Children, html } from '../ui/html.ts';
 import { bar, tile, usageBar } from '../ui/parts.ts';
 import { isUp } from './host.ts';
-import { usableStorage } from './usable-storage.ts';
 
 interface Reading {
   /** From 0 to 1. NaN if no host has measured it. */

@@ -1,9 +1,9 @@
 /** What the cluster runs out of first. */
 import type { Host } from '../../../../proto/rest/cluster/host.ts';
+import { usableStorage } from '../../../../proto/usable-storage.ts';
 import { all, neutron } from '../api.ts';
 import { isUp } from '../cluster/host.ts';
 import { totalOf } from '../cluster/resources.ts';
-import { usableStorage } from '../cluster/usable-storage.ts';
 import type { Network } from '../networks/network.ts';
 import { poolUsage } from '../networks/pool-usage.ts';
 import { bytes, count, gibibytes, mebibytes, nameOf } from '../ui/format.ts';

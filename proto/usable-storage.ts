@@ -1,18 +1,29 @@
 /** How much data the cluster holds and can hold, counting each replicated byte once. */
-import type { Host } from '../../../../proto/rest/cluster/host.ts';
+
+export interface StoringHost {
+  readonly partitions: number;
+  readonly capacityBytes: number;
+  readonly vitals?:
+    | { readonly storageUsedBytes: number; readonly storageFreeBytes: number }
+    | null
+    | undefined;
+}
+
+export interface UsableStorage {
+  readonly usedBytes: number;
+  readonly freeBytes: number;
+  readonly totalBytes: number;
+}
 
 const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);
 
 /**
  * A host stores the share of all data that its partitions make up, so the cluster is full when the first host is.
- * Three hosts with three replicas hold as much as the smallest of them.
+ * Three hosts, or three zones, with three replicas hold as much as the smallest of them.
  */
-export const usableStorage = (
-  hosts: readonly Pick<Host, 'partitions' | 'capacityBytes' | 'vitals'>[],
-  replicas: number,
-): { readonly usedBytes: number; readonly totalBytes: number } => {
+export const usableStorage = (hosts: readonly StoringHost[], replicas: number): UsableStorage => {
   const storing = hosts.filter(({ partitions }) => partitions > 0);
-  if (storing.length === 0) return { usedBytes: 0, totalBytes: 0 };
+  if (storing.length === 0) return { usedBytes: 0, freeBytes: 0, totalBytes: 0 };
   const partitionCount = sum(storing.map(({ partitions }) => partitions)) / replicas;
   const totals = storing.map(({ partitions, capacityBytes, vitals }) => {
     // Other files on its disk may leave a host less than it offers.
@@ -22,5 +33,6 @@ export const usableStorage = (
   const reporting = storing.filter(({ vitals }) => vitals);
   const share = sum(reporting.map(({ partitions }) => partitions)) / partitionCount;
   const stored = sum(reporting.map(({ vitals }) => vitals?.storageUsedBytes ?? 0));
-  return { usedBytes: share && stored / share, totalBytes: Math.min(...totals) };
+  const [usedBytes, totalBytes] = [share && stored / share, Math.min(...totals)];
+  return { usedBytes, freeBytes: Math.max(0, totalBytes - usedBytes), totalBytes };
 };

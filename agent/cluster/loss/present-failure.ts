@@ -1,0 +1,70 @@
+/** Health's findings on the hosts that are away now. Pure. */
+import { type Finding, finding } from '../../../proto/finding.ts';
+import type { HostId } from '../../../proto/ids.ts';
+import type { Members } from '../../membership/port.ts';
+import type { HostStates } from '../host-state.ts';
+import { nameList } from '../wording.ts';
+import type { Outlook } from './next-failure.ts';
+import { awayIn, type IsAway, ofKind, unreadableIn } from './without.ts';
+
+export const wayOut =
+  'Start the hosts that are down, or remove lost hosts with "shoal host remove --force NAME"';
+
+interface Sight {
+  readonly members: Pick<Members, 'get' | 'isReachable'>;
+  readonly states: HostStates;
+}
+
+/** A lone survivor has nobody to confirm a suspicion, and takes long to declare a host dead. */
+const isDown = ({ members, states }: Sight, host: HostId): boolean =>
+  !members.isReachable(host) || (members.get(host)?.state === 'suspect' && !states.get(host));
+
+/** It is down, or has lost its data and not yet got it back. */
+export const lacksData = (sight: Sight, host: HostId): boolean =>
+  isDown(sight, host) || sight.states.get(host)?.isWhole === false;
+
+const quorumFindings = (sight: Sight & Outlook): Finding[] => {
+  const isAway: IsAway = (host) =>
+    lacksData(sight, host) ||
+    sight.states.get(host)?.checks?.some(({ reason }) => reason === 'METADATA_UNWRITABLE') === true;
+  const missing = awayIn(unreadableIn(sight.without(isAway)), isAway).map(sight.nameOf);
+  if (missing.length === 0) return [];
+  return [finding('QUORUM_LOST', `Some data may have no quorum without ${nameList(missing)}. ${wayOut}`)];
+};
+
+/** A host that lost its disk recovers its layout votes from the other voters (agent/ring/rebirth.ts). */
+const layoutVoterFindings = (sight: Sight & Outlook, hasQuorum: boolean): Finding[] => {
+  const isAway: IsAway = (host) => isDown(sight, host) || sight.states.get(host)?.isVoter === false;
+  return ofKind(sight.without(isAway).stopped, 'layout').flatMap(({ hosts }) => {
+    const down = hosts.filter((host) => isDown(sight, host)).length;
+    const recovering = hosts.filter(isAway).length - down;
+    if (!hasQuorum && recovering === 0) return [];
+    return finding(
+      'LAYOUT_VOTERS_LOST',
+      `The layout cannot change: too few of its ${hosts.length} voters are left (${recovering} with a lost disk, ${down} down). ${wayOut}`,
+      { type: 'layout' },
+    );
+  });
+};
+
+const rosterVoterFindings = (sight: Sight & Outlook): Finding[] => {
+  const isAway: IsAway = (host) => isDown(sight, host);
+  const missing = awayIn(ofKind(sight.without(isAway).stopped, 'roster'), isAway).map(sight.nameOf);
+  if (missing.length === 0) return [];
+  return [
+    finding('ROSTER_VOTERS_LOST', `No host can join or be removed without ${nameList(missing)}. ${wayOut}`),
+  ];
+};
+
+/** Without a quorum for the data, missing votes are no further news. */
+export const presentFailureFindings = (sight: Sight & Outlook): Finding[] => {
+  if (sight.layout.newest === 0)
+    return [
+      finding('LAYOUT_MISSING', 'This host has not received a layout from the other hosts yet', {
+        type: 'layout',
+      }),
+    ];
+  const lost = quorumFindings(sight);
+  const hasQuorum = lost.length === 0;
+  return [...layoutVoterFindings(sight, hasQuorum), ...(hasQuorum ? rosterVoterFindings(sight) : lost)];
+};

@@ -1,0 +1,84 @@
+/** What the removal of a host would give up at this moment, with the volumes and servers by name. */
+import { asShoalError, isTransient } from '../../proto/error.ts';
+import type { HostId } from '../../proto/ids.ts';
+import type { WaitingLogs } from '../disk/log/waiting-logs.ts';
+import type { Members } from '../membership/port.ts';
+import type { Timers } from '../runtime/ports.ts';
+import type { ReadOptions } from '../table/port.ts';
+import { askStates, type StateOf } from './host-state.ts';
+import { type FindUsers, orAnyCopy } from './loss/disk-users.ts';
+import { quorumsText } from './loss/loss-text.ts';
+import { lacksData } from './loss/present-failure.ts';
+import { logQuorum } from './loss/quorums.ts';
+import type { AskRoom } from './loss/room-survey.ts';
+import { lastCopiesOn } from './loss/spare.ts';
+import { awayIn, type IsAway, lossOf, ofKind, type Quorum } from './loss/without.ts';
+import { nameList, plural, shortList } from './wording.ts';
+
+export interface HazardParts {
+  readonly members: Members;
+  readonly timers: Timers;
+  readonly health: StateOf & { readonly askRoom: AskRoom };
+  readonly disks: Pick<WaitingLogs, 'openLogs'>;
+  readonly findUsers: FindUsers;
+  quorums(): readonly Quorum[];
+}
+
+export interface LastCopies {
+  /** A sentence. It lists only the first volumes and servers. */
+  readonly text: string;
+  readonly volumesAndServers: readonly string[];
+}
+
+/** Undefined if the other hosts have every acknowledged write. Throws QUORUM_MISSED. */
+export const findLastCopies = async (
+  { members, health, disks, findUsers, quorums }: HazardParts,
+  hostId: HostId,
+  options?: ReadOptions,
+): Promise<LastCopies | undefined> => {
+  const [states, logs] = await Promise.all([askStates(health, members), disks.openLogs(options)]);
+  const all = [...quorums(), ...logs.map(logQuorum)];
+  const isDown: IsAway = (host) => lacksData({ members, states }, host);
+  const lost = lastCopiesOn(lossOf(all), hostId, isDown);
+  if (lost.length === 0) return undefined;
+  const users = await findUsers(
+    ofKind(lost, 'log').map(({ of }) => of),
+    options,
+  );
+  const nameOf = (host: HostId): string => members.get(host)?.name ?? 'a removed host';
+  const others = awayIn(lost, (host) => host !== hostId && isDown(host));
+  const holders = [nameOf(hostId), ...(others.length > 0 ? [nameList(others.map(nameOf))] : [])].join(
+    ' and ',
+  );
+  const what = quorumsText(lost, all, (diskId) => users.get(diskId)?.text ?? diskId);
+  return {
+    text: `Only ${holders} may have the last acknowledged and flushed writes to ${what}`,
+    volumesAndServers: [...users.values()].map(({ text }) => text).sort(),
+  };
+};
+
+/** Needs no quorum, and says so if even that is not enough. */
+export const tellLastCopies = (parts: HazardParts, hostId: HostId): Promise<LastCopies | undefined> =>
+  orAnyCopy(parts, (options) => findLastCopies(parts, hostId, options)).catch((error: unknown) => {
+    if (!isTransient(error)) throw error;
+    const text = 'Acknowledged writes may be lost with it, and too few hosts answer to tell which';
+    return { text, volumesAndServers: [] };
+  });
+
+/** Sentences for an operator who is about to drain or remove the host. Only an outage makes it read every disk's record. */
+export const removalHazards = async (parts: HazardParts, hostId: HostId): Promise<string[]> => {
+  const { members, health } = parts;
+  if (members.list().some((member) => lacksData({ members, states: new Map() }, member.hostId))) {
+    const last = await tellLastCopies(parts, hostId);
+    return last ? [last.text] : [];
+  }
+  if (!members.get(hostId)?.vitals?.machines) return [];
+  try {
+    const { stranded } = lossOf([], await health.askRoom())((host) => host === hostId);
+    const names = shortList(stranded.map((name) => JSON.stringify(name)).sort());
+    return names ? [`The other hosts have no room for ${plural(stranded.length, 'server')}: ${names}`] : [];
+  } catch (error) {
+    if (!isTransient(error)) throw error;
+    return [`The room for its servers on the other hosts is not known: ${asShoalError(error).message}`];
+  }
+};

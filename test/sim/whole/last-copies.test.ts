@@ -1,0 +1,96 @@
+/** Who may give up flushed writes, and what the operator is told of it, on whole agents. */
+import test from 'ava';
+import { hourMs, minuteMs, secondMs } from '../../../proto/units.ts';
+import { runSeed } from '../scenario.ts';
+import { runCloud } from './cloud.ts';
+import { harm } from './faults.ts';
+import { buildSite } from './prepare.ts';
+import { addTenants } from './tenants.ts';
+import { createVolume, serve } from './workload/volumes.ts';
+
+/** The last host serves a volume. `lose` cuts the power of hosts, and waits until they are missed. */
+const withServedVolume = async (t, shapes, work) => {
+  const direct = async (cloud) => {
+    const random = cloud.world.random.fork();
+    const site = await buildSite(cloud, 'a', shapes);
+    site.boxes.sort((a, b) => a.name.localeCompare(b.name));
+    cloud.site = site;
+    Object.assign(cloud, await addTenants(cloud));
+    const turn = { cloud, random, tenant: cloud.tenants[0] };
+    t.true(await createVolume(turn, { size: 1, name: 'ledger' }));
+    const [volume] = turn.tenant.volumes;
+    void cloud.spawn(serve(turn, volume, hourMs, site.boxes.at(-1)));
+    await cloud.sleep(5 * secondMs);
+    const operate = (method, path, body?) => site.operate(method, path, body, { box: site.boxes[0] });
+    await work({
+      cloud,
+      site,
+      operate,
+      volume: `volume "ledger" (${volume.id})`,
+      volumeId: volume.id,
+      async lose(...boxes) {
+        const ends = boxes.map((box) => harm(cloud, 'power cut', box, random, site));
+        await cloud.sleep(minuteMs);
+        return ends;
+      },
+      detailOf: async (action) =>
+        (await operate('GET', '/events?limit=200')).json.events.find((event) => event.action === action)
+          .detail,
+    });
+  };
+  const { violation } = await runSeed({ name: 'last copies', run: (world) => runCloud(world, direct) }, 1);
+  t.is(violation, undefined);
+};
+
+/** The writer owns no partition, so only the log is a reason to keep it and the third host. */
+const withWriter = [{}, {}, {}, { zone: 'a1', capacity: '0' }];
+
+test.serial('last copies: a plain removal is refused, and the repair takes the volume by its id', (t) =>
+  withServedVolume(t, withWriter, async ({ cloud, site, operate, volume, volumeId, lose, detailOf }) => {
+    const [, , third, writer] = site.boxes;
+    await lose(third, writer);
+    for (const { name } of [third, writer]) {
+      const { status, json } = await operate('DELETE', `/hosts/${name}?abandonServers=true`);
+      t.is(status, 409);
+      t.true(json.error.message.includes(`flushed writes to ${volume}`), json.error.message);
+    }
+    const waiting = async () =>
+      (await site.health(site.boxes[0])).details.find(({ code }) => code === 'DISK_LOG_UNREACHABLE');
+    const { text, subject } = await cloud.until('the finding', waiting);
+    t.true(
+      text.includes(`"ledger" (${volumeId})`) && text.includes(`repair disk ${volumeId} --accept`),
+      text,
+    );
+    t.false(text.includes(subject.id));
+    t.is((await operate('POST', `/repair/disks/${volumeId}`)).status, 202);
+    t.like(await detailOf('repair.disk'), { lastWritesOf: [volume] });
+    t.is((await operate('DELETE', `/hosts/${writer.name}`)).status, 204);
+  }),
+);
+
+test.serial('last copies: a host whose membership expires stays until they are safe', (t) =>
+  withServedVolume(t, withWriter, async ({ cloud, site, operate, lose }) => {
+    const [, , third, writer] = site.boxes;
+    const isListed = async () => (await operate('GET', `/hosts/${writer.name}`)).status === 200;
+    await operate('PATCH', `/hosts/${writer.name}`, { expiresInSeconds: 45 });
+    const [startThird] = await lose(third, writer);
+    await cloud.sleep(minuteMs);
+    t.true(await isListed());
+    startThird();
+    await cloud.until('its end', async () => !(await isListed()));
+  }),
+);
+
+test.serial('last copies: force names them first and in the journal, also without any quorum', (t) =>
+  withServedVolume(t, [{}, {}, {}], async ({ site, operate, volume, lose, detailOf }) => {
+    const [, second, writer] = site.boxes;
+    await lose(second, writer);
+    const [told] = (await operate('GET', `/hosts/${writer.name}`)).json.host.removalCosts;
+    t.is(
+      told,
+      `Only a3 and a2 may have the last acknowledged and flushed writes to 100% of the partitions, ${volume}`,
+    );
+    t.is((await operate('DELETE', `/hosts/${writer.name}?force=true`)).status, 204);
+    t.like(await detailOf('host.remove'), { forced: true, mayLose: told, lastWritesOf: [volume] });
+  }),
+);
