@@ -7,7 +7,7 @@ import { logFolder, logIn } from './program/disk-host.ts';
 import { diskProcessesOf } from './program/disk-processes.ts';
 
 /** Counts power cuts, and can end an agent and its disk processes without one. */
-export const watchPower = ({ nodes }: Cluster, onCut = (_id: HostId) => {}) => {
+export const watchPower = ({ nodes }: Cluster) => {
   const cuts = new Map<HostId, number>();
   let isAgentOnly = false;
   for (const { id, disk } of nodes) {
@@ -15,7 +15,6 @@ export const watchPower = ({ nodes }: Cluster, onCut = (_id: HostId) => {}) => {
     disk.crash = (losesAll) => {
       if (isAgentOnly) return;
       cuts.set(id, (cuts.get(id) ?? 0) + 1);
-      onCut(id);
       crash(losesAll);
     };
   }

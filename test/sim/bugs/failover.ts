@@ -1,11 +1,11 @@
-/** Planted bugs for the `failover` scenario. Each replaces parts of a host. */
-import { instead } from '../instead.ts';
+/** Planted bugs for the `failover` scenario. Each changes a part of every agent. */
+import { aroundLeases } from '../whole/late-renewal.ts';
 
-const withPermits = (change) => (parts) => {
-  const { guard } = parts.hypervisor;
-  const setPermits = (permits) => guard.setPermits(change(permits));
-  return { ...parts, hypervisor: { ...parts.hypervisor, guard: { ...guard, setPermits } } };
-};
+const withPermits = (change) => (cloud) =>
+  cloud.onHypervisor.push(({ guard }) => {
+    const { setPermits } = guard;
+    guard.setPermits = (permits) => setPermits(change(permits));
+  });
 
 const thawOldTerms = withPermits((permits) => ({
   ...permits,
@@ -14,35 +14,25 @@ const thawOldTerms = withPermits((permits) => ({
 
 const freezeLate = withPermits((permits) => ({ ...permits, untilMs: permits.untilMs + 15_000 }));
 
-const resumeSource = (parts) => {
-  const { hypervisor } = parts;
-  const power = async (id) => {
-    if ((await hypervisor.power(id)) === 'migrated') await hypervisor.setPower(id, 'running');
-    return hypervisor.power(id);
-  };
-  return { ...parts, hypervisor: { ...hypervisor, power } };
-};
+const resumeSource = (cloud) =>
+  cloud.onHypervisor.push((hypervisor) => {
+    const { power } = hypervisor;
+    hypervisor.power = async (id) => {
+      if ((await power(id)) === 'migrated') await hypervisor.setPower(id, 'running');
+      return power(id);
+    };
+  });
 
-const revokeBlindly = (parts) => {
-  const registers = (schema) => {
-    const table = parts.tables.registers(schema);
-    const change = (host, key, next) =>
-      table.change(host, key, (lease) =>
-        host === parts.rpc.self ? next(lease) : { ...next(lease), isRevoked: true },
-      );
-    return schema.name === 'host-lease' ? instead(table, { change }) : table;
-  };
-  return { ...parts, tables: instead(parts.tables, { registers }) };
-};
-
-const longIsolation = { faults: ['isolate'], everyMs: 25_000, lastMs: [45_000] };
+const revokeBlindly = (cloud) =>
+  cloud.onAgent.push((box) =>
+    aroundLeases(box, (change, host, key, next) =>
+      change(host, key, (lease) => (host === box.hostId ? next(lease) : { ...next(lease), isRevoked: true })),
+    ),
+  );
 
 export const failoverBugs = {
-  'a stale epoch accepted by a host that returns': {
-    plant: thawOldTerms,
-    focus: { ...longIsolation, powerDelayMs: 4_000 },
-  },
-  'a guard that freezes 15 s late': { plant: freezeLate, focus: longIsolation },
-  'a lease that is revoked although it was just renewed': { plant: revokeBlindly },
-  'both sides resumed after a live migration': { plant: resumeSource },
+  'a stale epoch accepted by a host that returns': { plant: thawOldTerms, opening: 'long isolation' },
+  'a guard that freezes 15 s late': { plant: freezeLate, opening: 'long isolation' },
+  'a lease that is revoked although it was just renewed': { plant: revokeBlindly, opening: 'late renewal' },
+  'both sides resumed after a live migration': { plant: resumeSource, opening: 'nothing' },
 };

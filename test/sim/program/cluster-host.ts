@@ -63,8 +63,6 @@ export interface ClusterParts {
   readonly openHolds?: (host: Host) => typeof openHolds;
   /** Collection sees all hosts as full. */
   readonly isUnderPressure?: boolean;
-  /** A drained host tells the others by gossip. */
-  readonly announcesDrain?: boolean;
   /** Opens a service on top of the others, before they start. */
   openService?(host: Host, core: Record<string, unknown>): Promise<void>;
 }
@@ -186,7 +184,6 @@ export const clusterHost = (host: Host, options: ClusterHostOptions): ClusterHos
       {
         ...{ ...rehearsalSettings, ...options.ring, ...parts.growth },
         ...{ isFounder: options.isFounder, life: parts.life(options.life) },
-        ...(parts.announcesDrain && { draining: members.setDraining }),
       },
     );
     ring.onChange(() => options.changed(ring));

@@ -1,244 +1,168 @@
 /**
- * Servers migrate, drain and fail over on a whole cluster, under every fault that the simulator has. No server ever
- * runs twice or from outdated memory, and none loses a flushed write. After healing each runs on one host, with its
- * port and its disk, and has left nothing behind. Then one host loses power for good, or its agent restarts as planned.
+ * Three servers migrate, are evacuated and fail over on 3 to 5 whole agents, under the faults of `cloud`. No server ever runs
+ * twice or from outdated memory, and none loses a flushed write. After healing each runs on one host, with its port and its
+ * disk, and has left nothing behind. Then one host loses power for good, or its agent restarts as planned.
  */
-
-import { beginPower } from '../../../agent/compute/record/action-transitions.ts';
-import { indexPartition } from '../../../agent/compute/record/records.ts';
-import { refusalOf } from '../../../agent/compute/record/state-table.ts';
-import { ShoalError } from '../../../proto/error.ts';
-import { GiB, minuteMs, secondMs } from '../../../proto/units.ts';
-import { aServer } from '../../compute/samples.ts';
-import { client } from '../client/driver.ts';
-import { buildCloud, type Cloud, serverIds } from '../cloud.ts';
-import { unsettled, until } from '../cluster.ts';
-import { diskHarms } from '../disk-faults.ts';
-import { openLateRenewals } from '../late-renewal.ts';
-import { type Focus, faultKinds, nemesis } from '../nemesis.ts';
-import { fairWeather } from '../network.ts';
-import { slowed } from '../program/compute-host.ts';
-import { diskProcessesOf } from '../program/disk-processes.ts';
+import { minuteMs, secondMs } from '../../../proto/units.ts';
 import type { Scenario } from '../scenario.ts';
-import type { World } from '../world.ts';
+import { untilIn } from '../until.ts';
+import { type Cloud, check, runCloud } from '../whole/cloud.ts';
+import { harm, startFaults } from '../whole/faults.ts';
+import { openLateRenewal } from '../whole/late-renewal.ts';
+import { watchMemory } from '../whole/laws/once.ts';
+import { untilServersWrite } from '../whole/laws/status.ts';
+import { buildSite } from '../whole/prepare.ts';
+import { admin, isOk } from '../whole/site.ts';
+import { addTenants, compute, must, network, read } from '../whole/tenants.ts';
+import { createServer, hostOf } from '../whole/workload/servers.ts';
+import { work } from '../whole/workload/workers.ts';
 
-const busyMs = 80 * secondMs;
-/** A migration whose target is silent is given up after two minutes. */
-const healMs = 5 * minuteMs;
-/** With a lease of 15 s, and the models' slow calls. */
+/** With a lease of 15 s, and nothing else wrong. */
 const failoverMs = 45 * secondMs;
-const storm = { ...fairWeather, lossRate: 0.2, duplicateRate: 0.1, delayMaxMs: 100 };
+const live = { 'os-migrateLive': { host: null, block_migration: 'auto' } };
+const hardReboot = { reboot: { type: 'HARD' } };
 
-/** Runs the world until `work` has ended. Even a calm network loses messages, so the work may be repeated. */
-const perform = async <T>(world: World, work: () => Promise<T>): Promise<T | undefined> => {
-  let outcome: { value: T } | undefined;
-  const attempt = () => {
-    world.wake();
-    work().then(
-      (value) => {
-        outcome = { value };
-      },
-      (error) => (error.retryable ? world.after(secondMs, attempt) : world.fail(error)),
-    );
-  };
-  attempt();
-  await world.run(world.nowMs() + minuteMs, () => outcome !== undefined);
-  return outcome?.value;
+const actOn = (cloud: Cloud, id: string, body: object) =>
+  cloud.site.call(admin, 'POST', `${compute}/servers/${id}/action`, body);
+
+const createServers = async (cloud: Cloud, random): Promise<string[]> => {
+  Object.assign(cloud, await addTenants(cloud));
+  const [tenant] = cloud.tenants;
+  const made = await must(cloud, 'POST', `${network}/networks`, { network: { project_id: tenant.id } });
+  const subnet = { network_id: made.network.id, project_id: tenant.id, ip_version: 4, cidr: '10.1.0.0/24' };
+  await must(cloud, 'POST', `${network}/subnets`, { subnet });
+  tenant.networks.add({ id: made.network.id, isReady: true });
+  for (let count = 0; count < 3; count++)
+    check(await createServer({ cloud, tenant, random }), 'True green', 'a server does not start');
+  return untilServersWrite(cloud);
 };
 
-const createServers = async ({ world, cluster, serviceOf }: Cloud) => {
-  for (const id of serverIds) {
-    const { id: host } = world.random.pick(cluster.nodes);
-    const { records, hosts } = serviceOf(host);
-    const root = { id: `disk-${id}`, role: 'root', storage: 'replicated', origin: { kind: 'blank' } };
-    const server = aServer({
-      id,
-      image: { id: 'image', name: null },
-      macAddress: null,
-      host,
-      epoch: 1,
-      taskState: 'spawning',
-      disks: [{ ...root, sizeBytes: GiB, state: 'attaching' }],
-    });
-    await perform(world, async () => {
-      await records.index.put(indexPartition(id), id, { projectId: server.projectId });
-      await records.servers.change(server.projectId, id, (current) => current ?? server);
-      await records.byHost.put(host, id, { projectId: server.projectId });
-      hosts.poke(host, id);
-    });
+const move = async ({ cloud, random }, id: string) => {
+  const path = `${compute}/servers/${id}`;
+  const { status } = (await cloud.site.call(admin, 'GET', path)).json?.server ?? {};
+  if (status === 'MIGRATING') {
+    const [running] = (await cloud.site.call(admin, 'GET', `${path}/migrations`)).json?.migrations ?? [];
+    if (!running || !random.chance(0.3)) return false;
+    return isOk(await cloud.site.call(admin, 'DELETE', `${path}/migrations/${running.id}`)) && 'cancel';
   }
+  const body = random.pick(
+    status === 'VERIFY_RESIZE'
+      ? [{ confirmResize: null }, { revertResize: null }]
+      : [live, live, live, { migrate: null }, { evacuate: {} }, hardReboot],
+  );
+  return isOk(await actOn(cloud, id, body)) && Object.keys(body)[0];
 };
 
-const stopAsPlanned = ({ serviceOf, world }: Cloud, node) => {
-  const service = serviceOf(node.id);
-  return service.compute
-    .stop()
-    .then(() => serviceOf(node.id) === service && diskProcessesOf(world, node).killAgent());
+/** Confirms a cold move that waits for it. A server that a sick host could not start needs a reboot. */
+const flawOf = async (cloud: Cloud, id: string) => {
+  const { server } = await read(cloud, admin, `${compute}/servers/${id}`);
+  const [task, host] = [server['OS-EXT-STS:task_state'], server['OS-EXT-SRV-ATTR:host']];
+  if (server.status === 'VERIFY_RESIZE' && !task) await actOn(cloud, id, { confirmResize: null });
+  if (server.status === 'ERROR' && !task && cloud.wasSick) await actOn(cloud, id, hardReboot);
+  if (server.status !== 'ACTIVE' || task) return `it is ${server.status}, ${task}, ${server.fault?.message}`;
+  if (hostOf(cloud, id)?.name !== host) return `it does not run on ${host}`;
+  if (cloud.site.boxes.filter(({ machines }) => machines.has(id)).length > 1) return 'it has left a copy';
+  const { ports } = await read(cloud, admin, `${network}/ports?device_id=${id}`);
+  return ports.some((port) => port['binding:host_id'] !== host) && 'its port is elsewhere';
 };
 
-const hostHarms = (cloud: Cloud) => {
-  const random = cloud.world.random.fork();
-  return {
-    ...diskHarms(cloud.cluster, cloud.power, { isSpent: false }),
-    'planned restart'() {
-      const victim = random.pick(cloud.cluster.nodes);
-      if (!cloud.serviceOf(victim.id) || victim.paused) return undefined;
-      void stopAsPlanned(cloud, victim);
-      const mend = () => {
-        diskProcessesOf(cloud.world, victim).killAgent();
-        victim.start();
-      };
-      return { what: `stop the agent of ${victim.id}`, mend };
-    },
-  };
-};
-
-const act = async ({ world: { random } }: Cloud, { records, compute: { moves }, hosts }) => {
-  const server = await records.servers.get('p1', random.pick(serverIds));
-  if (server.move?.phase === 'verifying') return random.pick([moves.confirm, moves.revert])(server);
-  if (server.move) return random.chance(0.3) && moves.cancel(server);
-  const reboot = async () => {
-    await records.servers.change('p1', server.id, (current) => {
-      const updatedAtMs = random.int(2 ** 30);
-      const refusal = refusalOf(current, 'rebootHard', { isAdmin: true, host: 'up' });
-      if (refusal) throw refusal;
-      return { ...beginPower(current, 'rebootHard'), updatedAtMs };
-    });
-    hosts.poke(server.host, server.id);
-  };
-  return random.pick([moves.live, moves.live, moves.live, moves.cold, moves.evacuate, reboot])(server, {});
-};
-
-const notRunning = ({ runningOn }: Cloud) =>
-  serverIds.filter((id) => runningOn(id).length === 0).map((id) => `${id} does not run`);
-
-const notSettled = (cloud: Cloud) =>
-  serverIds.flatMap((id) => {
-    const [host] = cloud.runningOn(id);
-    if (!host) return `${id} does not run`;
-    const { hostId, targetHostId } = cloud.ports.bound.get(id);
-    const leftovers = cloud.cluster.nodes.filter(
-      (node) =>
-        node !== host.node && (cloud.guestsOf(node.id).has(id) || cloud.serviceOf(node.id)?.claims.get(id)),
-    );
-    const exports = cloud.serviceOf(host.id)?.disks.exports() ?? [];
-    return [
-      (hostId !== host.id || targetHostId) && `the port of ${id} is elsewhere`,
-      !exports.some(({ writer, state }) => writer.id === id && state === 'serving') && `${id} lacks its disk`,
-      leftovers.length > 0 && `${id} left a copy or a claim`,
-    ].filter(Boolean);
+/** Each host counts its claims as servers. */
+const hasStrayClaim = async (cloud: Cloud, ids: string[]) => {
+  const headers = { 'openstack-api-version': 'compute 2.87' };
+  const { json } = await cloud.site.call(admin, 'GET', `${compute}/os-hypervisors/statistics`, undefined, {
+    headers,
   });
-
-/** Confirms the cold moves that wait for it. */
-const settle = async (cloud: Cloud) => {
-  const { world, cluster } = cloud;
-  const endMs = world.nowMs() + healMs;
-  for (;;) {
-    const busy = await perform(world, async () => {
-      const { records, compute } = cloud.serviceOf(cluster.nodes[0].id);
-      const servers = await Promise.all(serverIds.map((id) => records.servers.get('p1', id)));
-      for (const server of servers)
-        if (server.move?.phase === 'verifying') await compute.moves.confirm(server).catch(() => {});
-      return servers.filter(({ move, taskState, vmState }) => move || taskState || vmState !== 'active');
-    });
-    const wrong = [
-      ...unsettled(cluster),
-      ...notSettled(cloud),
-      ...busy.map(
-        ({ id, vmState, taskState, fault }) => `${id} is ${vmState}, ${taskState}, ${fault?.message}`,
-      ),
-    ];
-    if (wrong.length === 0 || world.nowMs() > endMs) return wrong;
-    await world.run(world.nowMs() + 5 * secondMs);
-  }
+  return json?.hypervisor_statistics?.running_vms !== ids.length && 'a server has left a claim';
 };
 
-const loseOneHost = async (cloud: Cloud) => {
-  const [victim] = cloud.runningOn(serverIds[0]);
-  cloud.world.tell('power off for good', victim.id);
-  victim.node.crash();
-  const wrong = await until(cloud.world, failoverMs, () => notRunning(cloud));
-  return wrong.map((text) => `${text} after its host died`);
+const loseHost = async (cloud: Cloud, victim, ids: string[]) => {
+  harm(cloud, 'power cut', victim, cloud.world.random, cloud.site);
+  const failure = `True green: a server does not run after ${victim.name} has died`;
+  const haveMoved = () => ids.every((id) => hostOf(cloud, id));
+  await untilIn(cloud.world, failure, haveMoved, { withinMs: failoverMs, everyMs: secondMs });
 };
 
-const restartOneAgent = async (cloud: Cloud) => {
-  const { world, boots } = cloud;
-  const [{ node }] = cloud.runningOn(serverIds[0]);
-  const before = String([...boots]);
-  await perform(world, () => stopAsPlanned(cloud, node));
-  await world.run(world.nowMs() + 40 * secondMs);
-  const during = notRunning(cloud);
-  node.start();
-  await world.run(world.nowMs() + 5 * secondMs);
-  return [
-    ...during,
-    ...notRunning(cloud),
-    ...(String([...boots]) === before ? [] : ['a planned restart rebooted a guest']),
-  ];
+const restartAgent = async (cloud: Cloud, box, ids: string[]) => {
+  const bootsBefore = String([...cloud.boots]);
+  const isUndisturbed = () =>
+    ids.every((id) => hostOf(cloud, id)) && String([...cloud.boots]) === bootsBefore;
+  box.isAgentHeld = true;
+  await box.restartAgent();
+  await cloud.sleep(40 * secondMs);
+  check(isUndisturbed(), 'Kept', `a guest has stopped while the agent of ${box.name} was away`);
+  box.isAgentHeld = false;
+  box.powerOn();
+  await cloud.sleep(5 * secondMs);
+  check(isUndisturbed(), 'Kept', `the return of the agent of ${box.name} has stopped a guest`);
 };
 
-interface FailoverFocus extends Focus {
-  /** A host that returns then renews its lease before it has stopped the guests that it lost. */
-  readonly powerDelayMs?: number;
+/** Cuts these hosts off from the others. Returns the way to end it. */
+const split = ({ world, network, boxes }: Cloud, some) => {
+  world.fault('split');
+  const others = boxes.filter((box) => !some.includes(box));
+  const mends = some.flatMap((a) =>
+    others.flatMap((b) => [network.cut(a.place, b.place), network.cut(b.place, a.place)]),
+  );
+  return () => mends.map((mend) => mend());
+};
+
+/** What happens to the host of the first server as the moves begin. */
+const openings = ['late renewal', 'long isolation', 'split', 'nothing'] as const;
+
+export interface FailoverFocus {
+  readonly opening?: (typeof openings)[number];
+  /** No random fault, and so few moves that the opening meets a server at rest. */
+  readonly isCalm?: boolean;
 }
 
-const withSlowPower = (parts, { powerDelayMs }: FailoverFocus) => {
-  const wait = () => parts.runtime.timers.sleep(powerDelayMs);
-  return powerDelayMs
-    ? { ...parts, hypervisor: slowed(parts.hypervisor, ['setPower', 'destroy'], wait) }
-    : parts;
-};
-
-export const failoverScenario = (plantBug = (parts) => parts, focus: FailoverFocus = {}): Scenario => ({
+export const failoverScenario = (plant = (_cloud: Cloud) => {}, focus: FailoverFocus = {}): Scenario => ({
   name: 'failover',
-  async run(world) {
-    const { random } = world;
-    const lateRenewals = openLateRenewals();
-    const cloud = await buildCloud(world, (parts) =>
-      plantBug(lateRenewals.wrap(withSlowPower(parts, focus))),
-    );
-    const { nodes, network } = cloud.cluster;
-    await createServers(cloud);
-    await until(world, minuteMs, () => notRunning(cloud));
+  eventsMax: 20_000_000,
+  run: (world) =>
+    runCloud(world, async (cloud) => {
+      const random = world.random.fork();
+      const { opening = openings[world.seed % openings.length], isCalm = false } = focus;
+      watchMemory(cloud);
+      const renewLate = openLateRenewal(cloud);
+      plant(cloud);
+      const shapes = Array.from({ length: isCalm ? 3 : random.pick([3, 3, 4, 4, 5]) }, () => ({}));
+      const site = await buildSite(cloud, 'a', shapes);
+      cloud.site = site;
+      const ids = await createServers(cloud, random);
 
-    const [first] = cloud.runningOn(serverIds[0]);
-    const reconnect = first && world.seed % 3 === 0 ? lateRenewals.cut(cloud.cluster, first.id) : undefined;
-    const special = hostHarms(cloud);
-    const chosen = focus.faults ?? [
-      ...random.sample(faultKinds, 1 + random.int(3)),
-      ...random.sample(Object.keys(special), 1 + random.int(4)),
-    ];
-    const faults = nemesis(
-      { world, network, nodes },
-      {
-        kinds: faultKinds.filter((kind) => chosen.includes(kind)),
-        harms: Object.fromEntries(Object.entries(special).filter(([kind]) => chosen.includes(kind))),
-        everyMs: focus.everyMs ?? random.between(4, 20) * secondMs,
-        lastMs: focus.lastMs ?? [50, 3 * secondMs, 20 * secondMs, 45 * secondMs],
-        storm,
-      },
-    );
-    const endMs = world.nowMs() + busyMs;
-    let operations = 0;
-    client(world, {
-      nodes,
-      isOver: () => world.nowMs() > endMs,
-      meanThinkMs: random.pick([500, 3_000, 20_000]),
-      act: (_program, host) =>
-        cloud.serviceOf(host) &&
-        act(cloud, cloud.serviceOf(host)).then(
-          () => ++operations,
-          (error) => (error instanceof ShoalError ? undefined : world.fail(error)),
-        ),
-    });
-    await world.run(endMs);
-    reconnect?.();
-    faults.heal();
-    await world.run(endMs + 15 * secondMs);
+      const first = hostOf(cloud, ids[0]);
+      if (opening === 'late renewal') renewLate(first);
+      if (opening === 'long isolation') {
+        // The host that returns then renews its lease before it has stopped the guests that it lost.
+        first.ailments.stepDelayMs = 4 * secondMs;
+        world.after(45 * secondMs, harm(cloud, 'isolation', first, random, site));
+      }
+      if (opening === 'split') world.after(45 * secondMs, split(cloud, [first, random.pick(site.boxes)]));
+      const everyMs = random.between(4, 20) * secondMs;
+      const endFaults = startFaults(cloud, () => [site], { everyMs, allows: () => !isCalm });
+      const endMs = world.nowMs() + 80 * secondMs;
+      const actions = { move: [1, (turn) => move(turn, turn.random.pick(ids))] };
+      const restMs = (isCalm ? 10 : random.pick([0.5, 3, 20])) * secondMs;
+      const working = cloud.spawn(work(cloud, actions, { restMs, isOver: () => world.nowMs() > endMs }));
+      await cloud.sleep(endMs - world.nowMs());
+      endFaults();
+      first.ailments.stepDelayMs = 0;
+      await working;
 
-    let wrong = await settle(cloud);
-    if (wrong.length === 0) wrong = await (random.chance(0.7) ? loseOneHost : restartOneAgent)(cloud);
-    if (wrong.length === 0) wrong = await until(world, minuteMs, cloud.notWritingSince(world.nowMs()));
-    return wrong.length > 0 ? { operations, violation: wrong.join('; ') } : { operations };
-  },
+      const isSettled = async (saw) => {
+        const flaws = await Promise.all([...ids.map((id) => flawOf(cloud, id)), hasStrayClaim(cloud, ids)]);
+        saw(flaws);
+        return !flaws.some(Boolean);
+      };
+      // A migration whose target is silent is given up after two minutes.
+      const untilSettled = () =>
+        cloud.until('the end of all moves', isSettled, { law: 'True status', withinMs: 5 * minuteMs });
+      await untilSettled();
+      await site.untilGreen();
+      await untilSettled();
+      await (random.chance(0.7) ? loseHost : restartAgent)(cloud, hostOf(cloud, ids[0]), ids);
+      const sinceMs = world.nowMs();
+      const doWrite = () => ids.every((id) => cloud.records.diskOf(id).wroteAtMs > sinceMs);
+      await untilIn(world, 'True status: a server runs, and cannot write', doWrite, { withinMs: minuteMs });
+    }),
 });

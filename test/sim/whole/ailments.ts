@@ -7,6 +7,8 @@ export interface Ailments {
   isReadOnly: boolean;
   /** Added to each sync. */
   slowMs: number;
+  /** Added to each step of the hypervisor. */
+  stepDelayMs?: number;
   /** While the disk hangs: since when, and the syncs that wait. */
   hang?: { readonly sinceMs: number; readonly waiting: (() => void)[] };
   /** The share of calls that fail, by kind: `file`, `store`, `program` or `hypervisor`. */

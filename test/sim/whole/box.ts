@@ -46,6 +46,7 @@ export const newBox = (cloud, name: string, key = newHostKey()) => {
     for (;;) {
       const agent = await startAgent(own, dataDirectory);
       box.agent = { ...agent, release: own.machine.programs.release };
+      for (const equip of cloud.onAgent) equip(box);
       await agent.outdated;
       // It may be stopping already.
       if (!box.agent || box.node.program !== program) return;

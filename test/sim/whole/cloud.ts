@@ -28,6 +28,9 @@ const newCloud = (world: World) => {
     boxAt: new Map(),
     /** Gets both ends of each probe of a port, which is no message here. */
     onProbe: undefined,
+    /** For laws, ambushes and planted bugs that change a part: each gets every agent's box, or its hypervisor and its box. */
+    onAgent: [],
+    onHypervisor: [],
     areGuestsIdle: false,
     target: newTarget(),
     directory: newDirectory(),

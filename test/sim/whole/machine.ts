@@ -73,7 +73,10 @@ const openHypervisor = (host: Host, box: Box, fabric) => {
   const soon = (work) => void pause(host, 0).then(work);
   const qemu = fakeHypervisor(box.machines, fabric, { nowMs: box.uptimeMs, soon });
   qemu.onStep = async (step, id) => {
-    await pause(host, host.random.between(1, step === 'send' ? 2_000 : 200));
+    await pause(
+      host,
+      (box.ailments.stepDelayMs ?? 0) + host.random.between(1, step === 'send' ? 2_000 : 200),
+    );
     const isResuming = step === 'running' && box.machines.get(id)?.power !== 'stopped';
     try {
       mayFail(host, box.ailments, 'hypervisor', step);
@@ -104,6 +107,7 @@ const openHypervisor = (host: Host, box: Box, fabric) => {
       box.machines.get(id).agent ??= { holders: new Set(), passwords: {} };
     if (box.machines.get(id)?.starts > before) box.cloud.boots.set(id, (box.cloud.boots.get(id) ?? 0) + 1);
   };
+  for (const equip of box.cloud.onHypervisor) equip(qemu, box);
   return qemu;
 };
 
