@@ -8,6 +8,7 @@ import { findingsReference } from './findings.ts';
 import { formatLevelsReference } from './format-levels.ts';
 import { limitsReference } from './limits.ts';
 import { metricsReference } from './metrics.ts';
+import { objectStoragePage } from './object-storage.ts';
 import { openApiReference } from './openapi.ts';
 import { operatorApiReference } from './operator-api.ts';
 import { keysPage } from './secrets.ts';
@@ -15,6 +16,7 @@ import { serverStatesReference } from './server-states.ts';
 import { siteStatesReference } from './site-states.ts';
 
 export const generatedPages = {
+  'docs/api/object-storage.md': objectStoragePage,
   'docs/operate/keys.md': keysPage,
   'docs/reference/cli.md': cliReference,
   'docs/reference/configuration.md': referenceText,

@@ -107,7 +107,7 @@ test('account: quotas are of bytes and objects, of all of it or of one policy, a
   }
   await set({ 'X-Account-Meta-Quota-Bytes': '7' });
   t.is(await shown('X-Account-Quota-Bytes'), '7', 'the older name means the same');
-  t.is(await set({ 'X-Account-Quota-Bytes-Policy-none': '1' }, 'member:p1'), 204, 'no policy, no quota');
+  t.is(await set({ 'X-Account-Quota-Bytes-Policy-none': '1' }, 'member:p1'), 400, 'no policy, no quota');
 });
 
 test('account: one of another domain says so', async (t) => {

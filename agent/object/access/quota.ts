@@ -43,7 +43,7 @@ export const bytesLeft = (metadata: Metadata, used: Tally, wantedBytes: number |
 const quotaHeader = /^x-(remove-)?account-(meta-)?(quota-(?:bytes|count)(?:-policy-.+)?)$/;
 const legacyName = 'quota-bytes';
 
-/** What a request wants of an account's quotas: by name, '' where one is to go. Those of unknown policies mean nothing. */
+/** What a request wants of an account's quotas: by name, '' where one is to go. Throws BAD_REQUEST on one for an unknown policy. */
 export const quotasAsked = (headers: IncomingHttpHeaders, policies: readonly string[]): Metadata => {
   const asked: Record<string, string> = {};
   for (const header of Object.keys(headers)) {
@@ -52,7 +52,11 @@ export const quotasAsked = (headers: IncomingHttpHeaders, policies: readonly str
     const [, remove, meta, name = ''] = quotaHeader.exec(spelled) ?? [];
     const policy = /-policy-(.+)$/.exec(name)?.[1];
     if (name === '' || (meta && name !== legacyName)) continue;
-    if (policy !== undefined && !policies.includes(policy)) continue;
+    if (policy !== undefined && !remove && headers[header] && !policies.includes(policy))
+      throw new ShoalError(
+        'BAD_REQUEST',
+        `Cannot set ${header}: expected a policy of ${policies.join(', ')}`,
+      );
     if (remove || asked[name] === undefined) asked[name] = remove ? '' : String(headers[header]);
   }
   return asked;

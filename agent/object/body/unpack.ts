@@ -15,6 +15,8 @@ export interface PackedFile {
   /** As the archive has it, without `./` and slashes in front. */
   readonly name: string;
   readonly bytes: number;
+  /** Its extended attributes, such as `user.mime_type`. */
+  readonly attributes: Readonly<Record<string, string>>;
   readonly body: AsyncIterable<Uint8Array>;
 }
 
@@ -24,6 +26,16 @@ const invalid = (cause: unknown): ShoalError =>
     : new ShoalError('BAD_REQUEST', `Invalid Tar File: ${cause instanceof Error ? cause.message : cause}`, {
         cause,
       });
+
+/** GNU tar writes them as text. BSD tar writes the same, beside a form of its own. */
+const attributePrefix = 'SCHILY.xattr.';
+
+const attributesOf = ({ pax }: { readonly pax?: unknown }): PackedFile['attributes'] =>
+  Object.fromEntries(
+    Object.entries(pax ?? {})
+      .filter(([name]) => name.startsWith(attributePrefix))
+      .map(([name, text]) => [name.slice(attributePrefix.length), String(text)]),
+  );
 
 /**
  * Folders, links and devices are left out. What a caller does not read of a file is skipped.
@@ -46,7 +58,12 @@ export async function* unpack(
       const { name, type, size = 0 } = entry.header;
       const isFile = type === 'file' || type === 'contiguous-file';
       if (isFile)
-        yield { name: name.replace(/^(\.?\/)+/, ''), bytes: size, body: entry as AsyncIterable<Uint8Array> };
+        yield {
+          name: name.replace(/^(\.?\/)+/, ''),
+          bytes: size,
+          attributes: attributesOf(entry.header),
+          body: entry as AsyncIterable<Uint8Array>,
+        };
       entry.resume();
     }
   } catch (thrown) {

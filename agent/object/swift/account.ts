@@ -15,7 +15,6 @@ import { accountOf } from '../name.ts';
 import { accountKey } from '../records.ts';
 import { listingTime, timestampText } from '../time.ts';
 import { type Ask, type Asked, asked, isTrue, queryText, readLimit, record } from './ask.ts';
-import { archiveAsked, bulkUpload } from './bulk-upload.ts';
 import { type ListingItem, listingFormat, listingText, listingType } from './listing-text.ts';
 import { keyTimes } from './shared-keys.ts';
 
@@ -135,7 +134,8 @@ export const updateAccount = async (context: Context, request: Ask): Promise<Api
   if (Object.keys(quotas).length > 0 && !isReseller(caller.principal))
     throw new ShoalError('FORBIDDEN', 'Cannot set the quota of an account: it needs the role ResellerAdmin');
   const atMs = context.runtime.clock.wallMs();
-  const list = headerText(request.headers, 'x-account-access-control');
+  const removesList = request.headers['x-remove-account-access-control'] !== undefined;
+  const list = removesList ? '' : headerText(request.headers, 'x-account-access-control');
   await context.records.accounts.change(path.project, accountKey, (old) => {
     const metadata = mergeMetadata('account', old?.metadata ?? {}, request.headers);
     checkQuotaValues(metadata);
@@ -148,7 +148,7 @@ export const updateAccount = async (context: Context, request: Ask): Promise<Api
 };
 
 /** As Swift answers without `allow_account_management`. */
-const refuseAccountChange = async (context: Context, request: Ask): Promise<ApiAnswer> => {
+export const refuseAccountChange = async (context: Context, request: Ask): Promise<ApiAnswer> => {
   const { path, caller } = asked(request);
   await authorize(context, 'writeAccount', path, caller);
   throw new ShoalError(
@@ -159,11 +159,3 @@ const refuseAccountChange = async (context: Context, request: Ask): Promise<ApiA
     },
   );
 };
-
-/** PUT. With `?extract-archive` it stands for all containers that the archive names. */
-export const createAccount = (context: Context, request: Ask): Promise<ApiAnswer> => {
-  const kind = archiveAsked(request);
-  return kind ? bulkUpload(context, request, kind) : refuseAccountChange(context, request);
-};
-
-export const deleteAccount = refuseAccountChange;

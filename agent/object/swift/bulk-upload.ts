@@ -1,9 +1,11 @@
 /** PUT with `?extract-archive=tar|tar.gz|tar.bz2`: each file of the archive becomes an object. */
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import type { ApiAnswer } from '../../http/port.ts';
+import { latestMs } from '../../runtime/deletion.ts';
 import { type ArchiveKind, archiveKinds, type PackedFile, unpack } from '../body/unpack.ts';
 import { authorize, type Context } from '../context.ts';
-import { checkPath, type ObjectPath, parsePath, projectOf } from '../name.ts';
+import { headerValue } from '../metadata.ts';
+import { checkPath, type ObjectPath, parsePath } from '../name.ts';
 import { storeObject } from '../use-case/store-object.ts';
 import { type Ask, asked, record } from './ask.ts';
 import {
@@ -16,10 +18,10 @@ import {
   statusText,
 } from './bulk-report.ts';
 import { typeOfName } from './content-type.ts';
+import { factsOfPut } from './facts.ts';
 
-export const archiveAsked = ({ query }: Ask): ArchiveKind | undefined => {
+const archiveAsked = ({ query }: Ask): ArchiveKind => {
   const text = query.get('extract-archive')?.trim().toLowerCase();
-  if (text === undefined) return undefined;
   const kind = archiveKinds.find((name) => name === text);
   if (!kind)
     throw new ShoalError('BAD_REQUEST', `Unsupported archive format: use one of ${archiveKinds.join(', ')}`);
@@ -44,6 +46,25 @@ const makeContainer = async (context: Context, request: Ask, path: ObjectPath): 
   record(context, request, 'container.create', { ...path, object: '' });
 };
 
+const inherited = /^x-(delete-(at|after)$|object-meta-)/;
+
+/** The request's expiry and metadata, with the file's own attributes on top. Throws BAD_REQUEST. */
+const headersOf = ({ headers }: Ask, { attributes }: PackedFile): Ask['headers'] => {
+  const found = Object.entries(headers).filter(([name]) => inherited.test(name));
+  for (const [attribute, text] of Object.entries(attributes)) {
+    const isType = attribute === 'user.mime_type';
+    if (!isType && !attribute.startsWith('user.meta.')) continue;
+    const name = isType ? 'content-type' : attribute.replace('user.meta.', 'x-object-meta-').toLowerCase();
+    if (!/^[\w!#$%&'*+.^`|~-]+$/.test(name) || /\p{Cc}/u.test(text))
+      throw new ShoalError(
+        'BAD_REQUEST',
+        `Cannot keep the attribute ${JSON.stringify(attribute)}: no header can hold it`,
+      );
+    found.push([name, headerValue(text)]);
+  }
+  return Object.fromEntries(found);
+};
+
 const storeFile = async (
   context: Context,
   request: Ask,
@@ -56,7 +77,7 @@ const storeFile = async (
   const row = await storeObject(context, path, asked(request).caller, {
     source: file.body,
     bytes: file.bytes,
-    facts: { contentType: typeOfName(file.name), kept: {}, metadata: {}, deleteAtSeconds: null },
+    facts: factsOfPut(headersOf(request, file), latestMs(context.runtime.clock), typeOfName(file.name)),
     signal: request.signal,
   });
   record(context, request, 'object.put', path, { bytes: row.bytes });
@@ -67,17 +88,20 @@ const end = (report: Report, status: number, body: string): void => {
   report.body = body;
 };
 
-export const bulkUpload = async (context: Context, request: Ask, kind: ArchiveKind): Promise<ApiAnswer> => {
+export const bulkUpload = async (context: Context, request: Ask): Promise<ApiAnswer> => {
+  const kind = archiveAsked(request);
   const format = reportFormat(request);
   const { 'content-length': length, 'transfer-encoding': encoding } = request.headers;
   if (length === undefined && encoding === undefined)
     throw new ShoalError('LENGTH_REQUIRED', 'Missing Content-Length header.');
-  projectOf(request.params.account ?? '');
+  const { container } = parsePath(request.params);
   const report = newReport('Number Files Created');
   const made = new Set<string>();
   let files = 0;
   try {
     for await (const file of unpack(request.stream, kind)) {
+      // No container is named for it.
+      if (container === '' && !file.name.includes('/')) continue;
       try {
         await storeFile(context, request, file, made);
         files += 1;

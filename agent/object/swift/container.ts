@@ -14,7 +14,6 @@ import type { ContainerRow } from '../records.ts';
 import { httpDate, timestampText } from '../time.ts';
 import { removeContainer } from '../use-case/remove-container.ts';
 import { type Ask, type Asked, asked, isTrue, record } from './ask.ts';
-import { archiveAsked, bulkUpload } from './bulk-upload.ts';
 import { listingFormat, listingType } from './listing-text.ts';
 import { keyTimes } from './shared-keys.ts';
 
@@ -35,9 +34,7 @@ const oldVersionsAsked = (
     );
   const location = stack || history;
   if (location) return { container: parseContainerName(location), mode: stack ? 'stack' : 'history' };
-  // An empty value takes away the one that it names.
-  const gone = old?.archive?.mode === 'history' ? history === '' : stack === '';
-  return gone ? undefined : old?.archive;
+  return stack === '' || history === '' ? undefined : old?.archive;
 };
 
 const versionsAsked = (headers: Ask['headers'], old: ContainerRow | undefined): ContainerRow['versions'] => {
@@ -137,24 +134,11 @@ const refusePolicy = (asked: string | undefined, old: ContainerRow | undefined):
   );
 };
 
-/** Asked for but not served: better said than kept and not done. */
-const refuseSync = ({ headers }: Ask): void => {
-  for (const name of ['x-container-sync-to', 'x-container-sync-key'])
-    if (headers[name])
-      throw new ShoalError(
-        'NOT_IMPLEMENTED',
-        `Cannot use the header ${name}: container sync is not supported`,
-      );
-};
-
 export const createContainer = async (context: Context, request: Ask): Promise<ApiAnswer> => {
-  const kind = archiveAsked(request);
-  if (kind) return bulkUpload(context, request, kind);
   const ask = asked(request);
   const { path } = ask;
   await authorizeChange(context, ask, request);
   const policy = parsePolicy(headerText(request.headers, 'x-storage-policy'), context.codes());
-  refuseSync(request);
   const change = changeOf(await headersOf(context, ask, request), context.runtime.clock.wallMs());
   const { created } = await context.containers.create(path.project, path.container, (old) => {
     refusePolicy(policy, old);
@@ -168,7 +152,6 @@ export const updateContainer = async (context: Context, request: Ask): Promise<A
   const ask = asked(request);
   const { path } = ask;
   await authorizeChange(context, ask, request);
-  refuseSync(request);
   const change = changeOf(await headersOf(context, ask, request), context.runtime.clock.wallMs());
   await context.containers.update(path.project, path.container, change);
   record(context, request, 'container.update', path);

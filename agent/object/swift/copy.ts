@@ -8,7 +8,7 @@ import type { Context } from '../context.ts';
 import { headerText, manifestHeader, metadataHeaders } from '../metadata.ts';
 import { parseWanted, rawManifest } from '../multipart/manifest.ts';
 import { accountOf, encodePath, type ObjectPath, parseCopyPath, projectOf } from '../name.ts';
-import type { NewFacts, ObjectRow } from '../object-row.ts';
+import { isJoined, type NewFacts, type ObjectRow } from '../object-row.ts';
 import { type ByteRange, parseRange } from '../read/byte-range.ts';
 import { httpDate } from '../time.ts';
 import { type Found, findObject, manifestOf, openReadable, type Readable } from '../use-case/readable.ts';
@@ -16,11 +16,12 @@ import { copyCheck, copyInto, openTarget, storeInto, type Target } from '../use-
 import { shownVersionId } from '../version/versions.ts';
 import type { Check } from '../write/object-turn.ts';
 import { type Ask, asked, readerOf, record, versionAsked } from './ask.ts';
+import { destinationConditions, isSourceUnmodified } from './copy-conditions.ts';
 import { factsOfCopy } from './facts.ts';
 import { storeManifest } from './large-object.ts';
 import { copiedLink } from './link.ts';
 import { partAsked } from './part-number.ts';
-import { checkPutConditions, stored } from './put-steps.ts';
+import { checkPutConditions, expectedMd5, stored } from './put-steps.ts';
 
 interface Destination {
   readonly path: ObjectPath;
@@ -57,7 +58,8 @@ const copyBytes = async (
   const range = rangeAsked(request, thing);
   return storeInto(context, target, {
     source: thing.read(range ?? {}),
-    facts: withoutManifest(facts),
+    facts: request.headers[manifestHeader] ? facts : withoutManifest(facts),
+    md5: expectedMd5(request),
     bytes: range ? range.end - range.start : thing.bytes,
     signal: request.signal,
     how: 'ObjectCreated:Copy',
@@ -75,7 +77,8 @@ const copyRow = async (
   const { row } = found;
   const reader = readerOf(context, request);
   const nowMs = latestMs(context.runtime.clock);
-  const factsOf = (source: ObjectRow): NewFacts => factsOfCopy(request.headers, nowMs, source);
+  const factsOf = (source: ObjectRow): NewFacts =>
+    factsOfCopy(request.headers, nowMs, source, to.path.object);
   const asManifest = request.query.get('multipart-manifest') === 'get';
   if (asManifest && row.large) {
     const wanted = parseWanted(rawManifest(await manifestOf(reader, row)));
@@ -89,6 +92,9 @@ const copyRow = async (
     const thing = await openReadable(reader, found.path.project, row);
     return { source: row, row: await copyBytes(context, request, to, thing, factsOf(row)) };
   }
+  const md5 = isJoined(row) ? undefined : expectedMd5(request);
+  if (md5 !== undefined && md5 !== row.md5)
+    throw new ShoalError('UNPROCESSABLE', `The MD5 of the source is ${row.md5}, but the ETag says ${md5}`);
   const link = row.link && copiedLink(request, row.link, to.path.project);
   return copyInto(context, found, to.target, factsOf, { link, check: to.check });
 };
@@ -108,7 +114,8 @@ const copyOnce = async (
   opening.catch(() => {});
   const found = await findObject(reader, from, { versionId, follow });
   const target = await opening;
-  const condition = await checkPutConditions(context, request, target.place);
+  if (await isSourceUnmodified(reader, request, found)) return { status: 304 };
+  const condition = await checkPutConditions(context, destinationConditions(request), target.place);
   const whole = { ...found, versionId: found.isLinked ? undefined : versionId };
   const check = copyCheck(whole, target.place, condition.check);
   const done = await copyRow(context, request, whole, { path: to, target, check });
@@ -131,12 +138,9 @@ const copy: typeof copyOnce = (context, request, from, to) =>
   anewIfReplaced(asked(request).caller, () => copyOnce(context, request, from, to));
 
 /** PUT with X-Copy-From: the body must be empty. */
-export const copyHere = async (
-  context: Context,
-  request: Ask,
-  to: ObjectPath,
-  copyFrom: string,
-): Promise<ApiAnswer> => {
+export const copyHere = async (context: Context, request: Ask): Promise<ApiAnswer> => {
+  const { path: to } = asked(request);
+  const copyFrom = headerText(request.headers, 'x-copy-from') ?? '';
   const length = request.headers['content-length'];
   if ((length !== undefined && length !== '0') || request.headers['transfer-encoding'] !== undefined)
     throw new ShoalError('BAD_REQUEST', 'Copy requests require a zero byte body');

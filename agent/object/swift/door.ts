@@ -11,29 +11,34 @@ import { type ObjectPath, parsePath, projectOf } from '../name.ts';
 import * as account from './account.ts';
 import type { Ask } from './ask.ts';
 import { bulkDelete } from './bulk-delete.ts';
+import { bulkUpload } from './bulk-upload.ts';
+import { callOf, type StorageCall } from './call.ts';
+import { checkInputs } from './check-inputs.ts';
 import * as container from './container.ts';
 import { listObjects } from './container-listing.ts';
-import { copyObject } from './copy.ts';
+import { copyHere, copyObject } from './copy.ts';
 import { corsHeaders, preflight } from './cors.ts';
 import { swiftErrors } from './errors.ts';
 import { isForm, postForm } from './form-post.ts';
 import { infoOf } from './info.ts';
+import { deleteLarge, putLarge } from './large-object.ts';
 import * as object from './object.ts';
 import { signIn } from './sign-in.ts';
 import { servePage, siteOf } from './static-web.ts';
 import { asTempUrlAnswer, checkTempUrl, isTempUrl, refuseTempUrl } from './temp-url.ts';
-import { putObject } from './upload.ts';
+import { putObject, restoreVersion } from './upload.ts';
 
 type Serve = (context: Context, request: Ask) => Promise<ApiAnswer>;
 export type RouteName = keyof typeof objectRoutes;
 
-const handlers: Readonly<Record<HandledName, Serve>> = {
+const handlers: Readonly<Record<StorageCall, Serve>> = {
   listContainers: account.listContainers,
   headAccount: account.headAccount,
   updateAccount: account.updateAccount,
-  createAccount: account.createAccount,
-  deleteAccount: account.deleteAccount,
+  createAccount: account.refuseAccountChange,
+  deleteAccount: account.refuseAccountChange,
   listObjects,
+  listVersions: listObjects,
   headContainer: container.headContainer,
   createContainer: container.createContainer,
   updateContainer: container.updateContainer,
@@ -44,6 +49,12 @@ const handlers: Readonly<Record<HandledName, Serve>> = {
   updateObject: object.updateObject,
   deleteObject: object.deleteObject,
   copyObject,
+  copyHere,
+  putManifest: putLarge,
+  deleteManifest: deleteLarge,
+  restoreVersion,
+  extractArchive: bulkUpload,
+  bulkDelete,
 };
 /** Answers about this host and no account. No plug-in of any site is let in. */
 const aboutHost: { readonly [Name in RouteName]?: (context: Context) => ApiAnswer } = {
@@ -57,30 +68,25 @@ const aboutHost: { readonly [Name in RouteName]?: (context: Context) => ApiAnswe
       '"http://www.adobe.com/xml/dtds/cross-domain-policy.dtd" >\n<cross-domain-policy>\n</cross-domain-policy>',
   }),
 };
-type HandledName = Exclude<
-  RouteName,
-  | 'showInfo'
-  | 'askInfo'
-  | 'signIn'
-  | 'checkHealth'
-  | 'showCrossDomain'
-  | 'askAccount'
-  | 'askContainer'
-  | 'askObject'
->;
-const handledNames = Object.keys(handlers) as HandledName[];
-const isHandled = (name: RouteName): name is HandledName => Object.hasOwn(handlers, name);
+type HandledName = RouteName & StorageCall;
+const isHandled = (name: string): name is HandledName => Object.hasOwn(handlers, name);
+const handledNames = Object.keys(objectRoutes).filter(isHandled);
 
 /** How many parts a path has: account 1, container 2, object 3. */
 const routeParts = new Map(handledNames.map((name) => [name, objectRoutes[name].path.split('/').length - 2]));
 const partsOfPath = ({ container, object: name }: ObjectPath): number =>
   container === '' ? 1 : name === '' ? 2 : 3;
 
+const serveCall = (context: Context, call: StorageCall, request: Ask): Promise<ApiAnswer> => {
+  checkInputs(call, request);
+  return handlers[call](context, request);
+};
+
 /** Its own route's status, whichever matched, and a length where there is no body: Swift says 0 there too. */
 const answering =
   (name: HandledName): Serve =>
   async (context, request) => {
-    const answer = await handlers[name](context, request);
+    const answer = await serveCall(context, callOf(name, request), request);
     const { status = objectRoutes[name].status, headers, body } = answer;
     return {
       body,
@@ -96,7 +102,8 @@ const answering =
 const handlerFor = (name: RouteName, request: ApiRequest): Serve => {
   const { method } = objectRoutes[name];
   // Whatever its path below the account.
-  if (request.query.has('bulk-delete') && (method === 'POST' || method === 'DELETE')) return bulkDelete;
+  if (request.query.has('bulk-delete') && (method === 'POST' || method === 'DELETE'))
+    return (context) => serveCall(context, 'bulkDelete', request);
   const parts = partsOfPath(parsePath(request.params));
   if (isHandled(name) && parts === routeParts.get(name)) return answering(name);
   const other = handledNames.find(

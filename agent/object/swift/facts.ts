@@ -74,6 +74,9 @@ export const factsOfPut = (
   deleteAtSeconds: readDeleteAt(headers, nowMs),
 });
 
+const detectsType = (headers: IncomingHttpHeaders): boolean =>
+  isTrue(headerText(headers, 'x-detect-content-type'));
+
 /** Without a type, or told to look (`X-Detect-Content-Type`), the name's ending says it. */
 export const putFacts = (
   { runtime }: Pick<Context, 'runtime'>,
@@ -81,9 +84,8 @@ export const putFacts = (
   name: string,
   contentType = typeOfName(name),
 ): NewFacts => {
-  const detects = isTrue(headerText(headers, 'x-detect-content-type'));
   return factsOfPut(
-    detects ? { ...headers, 'content-type': undefined } : headers,
+    detectsType(headers) ? { ...headers, 'content-type': undefined } : headers,
     latestMs(runtime.clock),
     contentType,
   );
@@ -96,11 +98,16 @@ export const factsOfPost = (headers: IncomingHttpHeaders, nowMs: number, old: Ob
 });
 
 /** The source's, with the request's on top; `X-Fresh-Metadata: true` leaves the source's own behind. */
-export const factsOfCopy = (headers: IncomingHttpHeaders, nowMs: number, source: ObjectRow): NewFacts => {
+export const factsOfCopy = (
+  headers: IncomingHttpHeaders,
+  nowMs: number,
+  source: ObjectRow,
+  name: string,
+): NewFacts => {
   const fresh = isTrue(headerText(headers, 'x-fresh-metadata'));
   const base: Metadata = fresh ? {} : source.metadata;
   return {
-    contentType: readContentType(headers) ?? source.contentType,
+    contentType: detectsType(headers) ? typeOfName(name) : (readContentType(headers) ?? source.contentType),
     kept: { ...(fresh ? {} : source.kept), ...readKept(headers) },
     metadata: { ...base, ...readMetadata('object', headers) },
     deleteAtSeconds: readDeleteAt(headers, nowMs) ?? (fresh ? null : source.deleteAtSeconds),

@@ -1,7 +1,6 @@
 /**
  * FormPost: a page that its owner signed uploads files from a browser, without a token. The fields come first
- * (`redirect`, `max_file_size`, `max_file_count`, `expires`, `signature`, `x_delete_at`, `x_delete_after`), then
- * the files; each is stored under the form's path with its own name behind it.
+ * (`inputs.ts` lists them), then the files; each is stored under the form's path with its own name behind it.
  */
 import { ShoalError } from '../../../proto/error.ts';
 import { apiPrefix } from '../../../proto/rest/route.ts';
@@ -11,7 +10,7 @@ import { latestMs } from '../../runtime/deletion.ts';
 import type { Caller } from '../access/access-list.ts';
 import { type FormPart, formParts } from '../body/form.ts';
 import type { Context } from '../context.ts';
-import { headerText } from '../metadata.ts';
+import { headerText, headerValue } from '../metadata.ts';
 import { accountOf, checkPath, type ObjectPath, parsePath } from '../name.ts';
 import { storeObject } from '../use-case/store-object.ts';
 import { type Ask, record } from './ask.ts';
@@ -62,6 +61,13 @@ const checkSignature = async (context: Context, path: ObjectPath, fields: Fields
 
 type FilePart = Extract<FormPart, { kind: 'file' }>;
 
+/** A field that the object keeps as a header. Throws BAD_REQUEST. */
+const headerOf = (fields: Fields, name: string): string | undefined => {
+  const text = fields[name];
+  if (!text) return undefined;
+  return /\p{Cc}/u.test(text) ? refuse(`${name} has a control character`) : headerValue(text);
+};
+
 const storeFile = async (
   context: Context,
   request: Ask,
@@ -69,7 +75,8 @@ const storeFile = async (
 ): Promise<void> => {
   const to = checkPath({ ...path, object: `${path.object}${file.name}` });
   const headers = {
-    ...(file.type === '' ? {} : { 'content-type': file.type }),
+    'content-type': headerOf(fields, 'content-type') ?? file.type,
+    'content-encoding': headerOf(fields, 'content-encoding'),
     ...(fields.x_delete_at ? { 'x-delete-at': fields.x_delete_at } : {}),
     ...(fields.x_delete_after ? { 'x-delete-after': fields.x_delete_after } : {}),
   };

@@ -54,11 +54,8 @@ export const storeManifest = async (
       'UNPROCESSABLE',
       `The ETag of the segments is ${large.etag}, the header says ${expected}`,
     );
-  const condition = to.check
-    ? { check: to.check }
-    : await checkPutConditions(context, request, to.target.place);
   return storeInto(context, to.target, {
-    ...condition,
+    ...(to.check && { check: to.check }),
     source: once(text),
     bytes: Buffer.byteLength(text),
     facts: to.facts,
@@ -73,7 +70,8 @@ export const putLarge = async (context: Context, request: Ask): Promise<ApiAnswe
   const facts = putFacts(context, request, path.object);
   const wanted = parseWanted(await readText(request));
   const put = async (): Promise<ApiAnswer> => {
-    const row = await storeManifest(context, request, { path, target, facts }, wanted);
+    const condition = await checkPutConditions(context, request, target.place);
+    const row = await storeManifest(context, request, { path, target, facts, ...condition }, wanted);
     record(context, request, 'object.put', path, { bytes: row.large?.bytes, segments: wanted.length });
     return stored(row);
   };

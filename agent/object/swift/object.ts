@@ -27,7 +27,6 @@ import { removeObject } from '../use-case/remove-object.ts';
 import { nullVersion, shownVersionId } from '../version/versions.ts';
 import { type Ask, asked, readerOf, record, versionAsked } from './ask.ts';
 import { factHeaders, factsOfPost } from './facts.ts';
-import { deleteLarge } from './large-object.ts';
 import { linkHeaders } from './link.ts';
 import { type PartAsked, partAsked } from './part-number.ts';
 
@@ -199,10 +198,6 @@ const sentOn = (request: Ask, link: Link): ApiAnswer => {
 
 export const updateObject = async (context: Context, request: Ask): Promise<ApiAnswer> => {
   const { path, caller } = asked(request);
-  if (request.headers['x-symlink-target'] !== undefined)
-    throw new ShoalError('BAD_REQUEST', 'A PUT request is required to set a symlink target');
-  if (request.query.has('version-id'))
-    throw new ShoalError('BAD_REQUEST', 'POST to a specific version is not allowed');
   const { place } = await openPlace(context, 'writeObject', path, caller);
   const nowMs = latestMs(context.runtime.clock);
   const judged = await judgedObject(caller, place);
@@ -243,7 +238,6 @@ const shownNow = async (context: Context, request: Ask): Promise<string> => {
 };
 
 export const deleteObject = async (context: Context, request: Ask): Promise<ApiAnswer> => {
-  if (request.query.get('multipart-manifest') === 'delete') return deleteLarge(context, request);
   const { path, caller } = asked(request);
   const versionId = versionAsked(request);
   const ifDeleteAt = deleteAtAsked(request);

@@ -17,7 +17,7 @@ import { etagOf } from './facts.ts';
  * Only `*` makes sense for a PUT: the object must not exist. Looked at before the body is taken and again when it is
  * decided, at one register for all hosts (`../write/guard.ts`).
  */
-const putCheck = ({ headers }: Ask): Check | undefined => {
+const putCheck = ({ headers }: Pick<Ask, 'headers'>): Check | undefined => {
   const { 'if-none-match': noneMatch, 'if-match': match } = headers;
   if (noneMatch === undefined && match === undefined) return undefined;
   if (noneMatch !== undefined && noneMatch.trim() !== '*')
@@ -36,7 +36,7 @@ const putCheck = ({ headers }: Ask): Check | undefined => {
 /** Throws PRECONDITION_FAILED before anything is read. */
 export const checkPutConditions = async (
   context: Context,
-  request: Ask,
+  request: Pick<Ask, 'headers'>,
   place: Place,
 ): Promise<{ readonly check?: Check }> => {
   const check = putCheck(request);

@@ -8,6 +8,7 @@ import { isWithin } from '../bucket-policy/address-range.ts';
 import type { Context } from '../context.ts';
 import { accountOf, type ObjectPath } from '../name.ts';
 import type { Ask } from './ask.ts';
+import { checkInputs } from './check-inputs.ts';
 import { parseExpires, signedBy, signingKeys } from './signature.ts';
 
 /** A signature for one of these counts for the method too: who may read may look, as in Swift. */
@@ -19,11 +20,6 @@ const methodsFor: Readonly<Record<string, readonly string[]>> = {
   DELETE: ['DELETE'],
 };
 export const tempUrlMethods = Object.keys(methodsFor);
-
-/** What would reach beyond the one object that was signed for. */
-const tooMuch = ['x-object-manifest', 'x-symlink-target', 'x-copy-from'] as const;
-/** The same in a query. Swift ignores them, which would store a manifest or an archive as the object's data. */
-const tooMuchInQuery = ['bulk-delete', 'extract-archive', 'multipart-manifest'] as const;
 
 export const refuseTempUrl = (): never => {
   throw new ShoalError('NOT_AUTHENTICATED', '401 Unauthorized: Temp URL invalid');
@@ -66,11 +62,7 @@ export const checkTempUrl = async (context: Context, request: Ask, path: ObjectP
   const keys = await signingKeys(context, path.project, path.container);
   const key = signedBy(query.get('temp_url_sig') ?? '', textsOf(request, path, expires), keys);
   if (!key) return refuseTempUrl();
-  const header = isRead ? undefined : tooMuch.find((name) => request.headers[name] !== undefined);
-  if (header) throw new ShoalError('BAD_REQUEST', `The header '${header}' is not allowed in this tempurl`);
-  const parameter = isRead ? undefined : tooMuchInQuery.find((name) => query.has(name));
-  if (parameter)
-    throw new ShoalError('BAD_REQUEST', `The parameter '${parameter}' is not allowed in this tempurl`);
+  if (!isRead) checkInputs('signedWrite', request);
   return {
     project: path.project,
     ...(key.scope === 'container' ? { container: path.container } : {}),

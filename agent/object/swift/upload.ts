@@ -2,16 +2,13 @@
 
 import { ShoalError } from '../../../proto/error.ts';
 import type { ApiAnswer } from '../../http/port.ts';
-import { authorize, type Context, checkNotDenied, openPlace } from '../context.ts';
+import { authorize, type Context, checkNotDenied } from '../context.ts';
 import { objectBytesMax } from '../limits.ts';
-import { headerText } from '../metadata.ts';
+import { withRoom } from '../use-case/room.ts';
 import { openTarget, storeInto } from '../use-case/store-object.ts';
 import { checkVersioned, nullVersion } from '../version/versions.ts';
 import { type Ask, asked, readerOf, record, versionAsked } from './ask.ts';
-import { archiveAsked, bulkUpload } from './bulk-upload.ts';
-import { copyHere } from './copy.ts';
 import { putFacts } from './facts.ts';
-import { putLarge } from './large-object.ts';
 import { linkAsked, linkHeaders } from './link.ts';
 import { checkPutConditions, expectedMd5, stored } from './put-steps.ts';
 
@@ -36,33 +33,28 @@ const announcedBytes = (request: Ask): number | undefined => {
 };
 
 /** PUT with `?version-id=` and no body: that version becomes the current one again. */
-const restore = async (context: Context, request: Ask, versionId: string): Promise<ApiAnswer> => {
+export const restoreVersion = async (context: Context, request: Ask): Promise<ApiAnswer> => {
+  const versionId = versionAsked(request) ?? nullVersion;
   const { path, caller } = asked(request);
   if (announcedBytes(request) !== 0)
     throw new ShoalError(
       'BAD_REQUEST',
       'A PUT with version-id restores an old version and must have no body',
     );
-  const { place, container } = await openPlace(context, 'writeObject', path, caller);
+  const target = await openTarget(context, path, caller);
+  const { place, container } = target;
   if (versionId === nullVersion) throw new ShoalError('BAD_REQUEST', 'Invalid version parameter');
   checkVersioned(place, versionId);
   await authorize(context, 'writeContainer', path, caller);
   await checkNotDenied(context, 's3:GetObjectVersion', { ...path, versionId }, caller, container);
-  const row = await context.objects.restore(place, versionId);
+  const row = await withRoom(context, target, 0, () => context.objects.restore(place, versionId));
   record(context, request, 'object.restore', path, { versionId });
   return stored(row);
 };
 
 export const putObject = async (context: Context, request: Ask): Promise<ApiAnswer> => {
-  const kind = archiveAsked(request);
-  if (kind) return bulkUpload(context, request, kind);
   const what = asked(request);
   const { path, caller } = what;
-  const copyFrom = headerText(request.headers, 'x-copy-from');
-  if (copyFrom) return copyHere(context, request, path, copyFrom);
-  const versionId = versionAsked(request);
-  if (versionId !== undefined) return restore(context, request, versionId);
-  if (request.query.get('multipart-manifest') === 'put') return putLarge(context, request);
   const target = await openTarget(context, path, caller, Number(request.headers['content-length']));
   const link = await linkAsked(readerOf(context, request, what), request, path);
   const bytes = announcedBytes(request);

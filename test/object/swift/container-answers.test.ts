@@ -105,8 +105,9 @@ test('a container keeps what a POST does not mention, and shows its lists and ke
     GET /c/o as:unscoped:u => 403
     GET /c/o as:member:p9 => 200
     POST /c x-versions-enabled:false x-history-location:a%20b// => 204
-    POST /c x-versions-location: => 204
     HEAD /c => 204 | no x-versions-enabled | x-history-location: a%20b
+    POST /c x-versions-location: => 204
+    HEAD /c => 204 | no x-history-location
     POST /c x-history-location:a/b => 400 | ~ contain a slash
     POST /c x-history-location:/ => 400 | ~ must not be empty
     POST /c x-history-location:%ff => 400
