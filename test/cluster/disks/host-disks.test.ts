@@ -318,6 +318,17 @@ test('room: the data of other failing hosts is counted, and their free space is 
   );
 });
 
+test("room: with three zones, only the host's own zone can take its data", (t) => {
+  const fits = (self, bytes) => {
+    const hosts = Object.entries({ a1: 100, a2: 100, b1: 9000, b2: 9000, c1: 9000 }).map(([id, free]) => ({
+      ...member(id, GiB, 0, free),
+      card: { capacityBytes: GiB, zone: `${id[0]}/${id[1]}` },
+    }));
+    return hasRoomFor({ self, list: () => hosts }, 3, bytes, 0);
+  };
+  t.deepEqual([fits('a1', 50), fits('a1', 51), fits('c1', 1)], [true, false, false]);
+});
+
 test('a timed write leaves nothing behind, and one that fails retires no directory', async (t) => {
   const rig = await start(t);
   const [path, { disks }] = [rig.folder('timed'), rig.host.chunks];

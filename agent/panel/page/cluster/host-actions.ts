@@ -6,9 +6,17 @@ import { href, navigate } from '../router.ts';
 import { type Action, destructive } from '../ui/action.ts';
 import { openForm } from '../ui/form.ts';
 import { FieldError } from '../ui/form-errors.ts';
-import { element } from '../ui/html.ts';
-import { costText, isUp } from './host.ts';
+import { type Children, element, html } from '../ui/html.ts';
+import { useLive } from '../ui/live.ts';
+import { isUp } from './host.ts';
 import { ServersWithDevices } from './host-devices.ts';
+
+/** Only the answer for one host names the volumes and servers that are at stake. */
+const RemovalCosts = ({ host }: { readonly host: Host }): Children => {
+  const { value } = useLive(() => cluster.call('GET /hosts/:host', { host: host.hostId }));
+  if (!value) return html`<p>Checking what this would cost...</p>`;
+  return value.host.removalCosts?.map((cost) => html`<p><strong>${cost}.</strong></p>`);
+};
 
 const setDrained = (host: Host, drained: boolean): Promise<unknown> =>
   cluster.call('PATCH /hosts/:host', { host: host.hostId, body: { drained } });
@@ -43,10 +51,12 @@ const openRename = (host: Host): void =>
 
 const openRemove = (host: Host): void =>
   openForm(`Remove ${host.name}?`, {
-    intro:
-      (host.state === 'alive'
+    intro: [
+      host.state === 'alive'
         ? 'It has not been drained, so its data has one replica fewer until the other hosts have copied it. It cannot rejoin with its data.'
-        : 'It leaves the cluster for good, and cannot rejoin with its data.') + costText(host),
+        : 'It leaves the cluster for good, and cannot rejoin with its data.',
+      element(RemovalCosts, { host }),
+    ],
     fields: [
       { name: 'abandonServers', label: 'Give up its servers, with their local disks', type: 'checkbox' },
       {
@@ -106,7 +116,8 @@ export const hostActions = (host: Host): Action[] => {
       'Drain',
       host.name,
       [
-        `Its servers move to other hosts while they keep running, and so does its data if another host can take it. You can undo this.${costText(host)}`,
+        'Its servers move to other hosts while they keep running, and so does its data if another host can take it. You can undo this.',
+        element(RemovalCosts, { host }),
         element(ServersWithDevices, { host }),
       ],
       drain,
