@@ -256,3 +256,46 @@ test.serial('changes of different parts through one host keep each other', async
   await sending.finish();
   for (const { isMarked } of parts) t.true(await isMarked(host.call, '/reef/a', ''));
 });
+
+test.serial('a read or a copy never gets the object that replaced the one it was allowed', async (t) => {
+  const [here, there] = await openHosts(t);
+  const reads = [
+    s3('GET', ''),
+    swift('GET', () => ({})),
+    ({ call }, path, token) => call('PUT', '/own/copy', { token, headers: { 'x-amz-copy-source': path } }),
+  ];
+  await there.call('PUT', '/reef');
+  await there.call('PUT', '/reef?policy', { body: policyOf('reef') });
+  await there.call('PUT', '/own', { token: outsider });
+  // Too large for a row, so that a copy shares chunks.
+  const store = (age) =>
+    there.call('PUT', '/reef/a', { body: age.repeat(30_000), headers: { 'x-amz-tagging': `age=${age}` } });
+  for (const read of reads)
+    for (let calls = 0, isStopped = true; isStopped; calls++) {
+      await store('old');
+      // The fake frees chunks at once, which breaks a download.
+      const reading = await here.begin(calls, () =>
+        read(here, '/reef/a', outsider).catch(() => ({ text: '' })),
+      );
+      await store('new');
+      ({ isStopped } = reading);
+      const { status, text } = await reading.finish();
+      const copy = await there.call('GET', '/own/copy', { token: outsider });
+      t.false(`${text}${copy.text}`.includes('newnew'), `after ${calls} calls`);
+      if (!isStopped) t.is(status, 200);
+    }
+});
+
+test.serial("Swift's restore never brings back a version that is deleted meanwhile", async (t) => {
+  const [here, there] = await openHosts(t);
+  for (let calls = 0, isStopped = true; isStopped; calls++) {
+    const { path, versionId } = await prepare(there, { change: {}, versioning: buckets.versioned });
+    await put(there.call, path, 'new');
+    const restore = () => swift('PUT', () => ({}))(here, `${path}?version-id=${versionId}`, 'member:p1');
+    const restoring = await here.begin(calls, restore);
+    await there.call('DELETE', `${path}?versionId=${versionId}`);
+    ({ isStopped } = restoring);
+    t.true([201, 404].includes((await restoring.finish()).status));
+    t.is((await there.call('GET', path)).text, 'new', `after ${calls} calls`);
+  }
+});

@@ -160,11 +160,15 @@ test('tags and locks for an object that goes meanwhile leave no row', async (t) 
 });
 
 test('an object that is replaced after it was found due is not deleted', async (t) => {
-  const { put, objects, sweep, swift, count } = await open(t);
+  const { put, tag, objects, sweep, swift, count } = await open(t);
   await swift('PUT', '/reef/a', { 'x-delete-at': '9999999999' });
   before(objects.objects, 'remove', () => put('a'));
   t.is(await swift('DELETE', '/reef/a', { 'x-if-delete-at': '9999999999' }), 412);
   before(objects.objects, 'remove', () => put('a'));
+  t.deepEqual([await sweep('Filter Expiration(Days=1)'), await count('objects')], [0, 1]);
+  before(objects.objects, 'remove', () => swift('COPY', '/reef/a', { destination: 'reef/a' }));
+  t.deepEqual([await sweep('Filter Expiration(Days=1)'), await count('objects')], [0, 1]);
+  before(objects.objects, 'remove', () => tag('a?'));
   t.deepEqual([await sweep('Filter Expiration(Days=1)'), await count('objects')], [0, 1]);
 });
 

@@ -79,11 +79,12 @@ const expire = async (
   return count;
 };
 
-/** A copy onto itself may keep the upload, and makes the object young again. */
+/** A copy onto itself or a change of tags keeps the upload, but the rule may no longer apply. */
 const onlyIf =
-  ({ upload, changedAtMs }: ObjectRow): Check =>
+  ({ upload, changedAtMs, tags = {} }: ObjectRow): Check =>
   (current) => {
-    if (current?.upload !== upload || current.changedAtMs !== changedAtMs)
+    const isSame = current?.upload === upload && current.changedAtMs === changedAtMs;
+    if (!isSame || !isDeepStrictEqual(current.tags ?? {}, tags))
       throw new ShoalError('PRECONDITION_FAILED', 'It was replaced meanwhile');
   };
 
@@ -244,11 +245,13 @@ const sweepBucket = async (
   }
   // Versions move from the next sweep on, hours later at least, when whoever began before this has ended: see `replaceVersion`.
   if (areMoving(rules) && !container.isGuarded) await context.containers.guard(project, name, container.id);
+  // The first post may come during the sweep.
+  const { isUnposted: _then, ...posted } = container;
   const sweep: Sweep = {
     ...{ context, rules, container, signal },
     path: `${project}/${name}`,
     nowMs: sweptAtMs,
-    placeFor: (object) => placeOf({ project, container: name, object }, container),
+    placeFor: (object) => placeOf({ project, container: name, object }, posted),
   };
   return (await sweepObjects(sweep)) + (await sweepVersions(sweep)) + (await sweepUploads(sweep));
 };

@@ -62,7 +62,7 @@ export interface DeletedVersion {
 }
 
 export const openObjectVersions = (
-  { runtime, records }: Pick<ObjectParts, 'runtime' | 'records'>,
+  { runtime, records, containers }: Pick<ObjectParts, 'runtime' | 'records' | 'containers'>,
   turns: ObjectTurns,
 ) => {
   const { run, look, replace, replaceVersion, tell, inOrder, versionsOf } = turns;
@@ -242,12 +242,13 @@ export const openObjectVersions = (
         };
         const found = await find();
         if (found.versionId === undefined) return found;
-        // Read anew where it is decided: its bytes may have moved.
+        if (!place.isGuarded) await containers.guard(place.project, place.container, place.id);
+        // Read anew where it is decided: it may have been deleted, or its bytes may have moved.
         const {
           before,
           row = found,
           stamp,
-        } = await replace(place, find, async ({ before: { row: old } }) =>
+        } = await replace({ ...place, isGuarded: true }, find, async ({ before: { row: old } }) =>
           place.versions === 'enabled' ? versionsOf(place, [old]) : [],
         );
         await giveUp(place, place, before);
