@@ -1,6 +1,8 @@
 /** Where a request came from, and how. `X-Forwarded-*` headers count only on a connection from a trusted proxy. */
+
 import type { IncomingMessage } from 'node:http';
 import { BlockList, isIP } from 'node:net';
+import { TLSSocket } from 'node:tls';
 import { ShoalError } from '../../proto/error.ts';
 import type { FrontendSettings } from './frontend.ts';
 
@@ -9,6 +11,8 @@ export interface Arrival {
   readonly address: string;
   /** Did the client use TLS? */
   readonly isSecure: boolean;
+  /** `1.3`. Absent without TLS, and behind a proxy, which does not tell the client's. */
+  readonly tlsVersion?: string | undefined;
   /** As the client wrote it, unchecked. */
   readonly host: string | undefined;
 }
@@ -69,7 +73,10 @@ export const arrivalOf = (raw: IncomingMessage, { trustedProxies }: FrontendSett
   const address = raw.socket.remoteAddress ?? '';
   const isSecure = 'encrypted' in raw.socket;
   const { host } = raw.headers;
-  if (!trustedProxies || !isWithin(trustedProxies, address)) return { address, isSecure, host };
+  if (!trustedProxies || !isWithin(trustedProxies, address)) {
+    if (!(raw.socket instanceof TLSSocket)) return { address, isSecure, host };
+    return { address, isSecure, host, tlsVersion: raw.socket.getProtocol()?.replace('TLSv', '') };
+  }
   const scheme = valuesOf(raw, 'x-forwarded-proto').at(-1);
   return {
     address: clientAddress(raw, address, trustedProxies),

@@ -138,6 +138,8 @@ export interface ApiRequest<R extends Route = Route, Body = Route extends R ? un
   readonly origin: string;
   /** Did the client use TLS, to this host or to a trusted proxy? The origin does not tell. */
   readonly isSecure: boolean;
+  /** `1.3`, if the client's own connection ends here. */
+  readonly tlsVersion?: string | undefined;
   /** The start of `path` that the host name of a static site stands for, or ''. */
   readonly sitePrefix: string;
   /** Before the question mark, as it came: with its escapes, and the slash at its end if there is one. */

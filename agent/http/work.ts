@@ -51,6 +51,7 @@ class RouteRequest<R extends Route> implements ApiRequest<R, BodyOf<R>> {
   readonly method: string;
   readonly origin: string;
   readonly isSecure: boolean;
+  readonly tlsVersion: string | undefined;
   readonly sitePrefix: string;
   readonly path: string;
   readonly remoteAddress: string;
@@ -79,6 +80,7 @@ class RouteRequest<R extends Route> implements ApiRequest<R, BodyOf<R>> {
     this.path = exchange.path;
     this.remoteAddress = exchange.arrival.address;
     this.isSecure = exchange.arrival.isSecure;
+    this.tlsVersion = exchange.arrival.tlsVersion;
     this.sitePrefix = exchange.sitePrefix;
     this.params = exchange.params;
     this.query = exchange.query;

@@ -179,6 +179,11 @@ export const featureTable = {
 
   /** An older host would count the votes of other hosts on a layout, and cannot read that a voter of the roster resigns. */
   spreadVoters: [12, 'The voters of the roster and of the layout are spread over the zones'],
+  /** An older host cannot read such a policy, and would refuse every request to its bucket. */
+  requestConditionKeys: [
+    12,
+    'The condition keys `aws:PrincipalArn`, `s3:TlsVersion`, `s3:signatureAge` and `s3:object-lock-*`',
+  ],
 } as const satisfies Record<string, readonly [level: number, title: string]>;
 
 export type Feature = keyof typeof featureTable;

@@ -101,7 +101,8 @@ const factsFor = async (
   row: ContainerRow | undefined,
   policy: readonly Statement[],
 ): Promise<Facts> => {
-  const facts = caller.facts?.(target.project, context.runtime.clock.wallMs()) ?? new Map();
+  const facts = new Map(caller.facts?.(target.project, context.runtime.clock.wallMs()));
+  if (target.versionId !== undefined) facts.set('s3:versionid', [target.versionId]);
   const asksTags = policy.some(({ conditions }) =>
     conditions.some(({ key }) => key.startsWith(tagFactPrefix)),
   );
@@ -220,6 +221,25 @@ const allow = async (
   checkAccess(use, target, { ...caller, idsOnly }, row, account?.accessList);
 };
 
+/** Nothing can refuse this caller anything in that container. */
+export const isUnrestricted = (caller: Caller, project: string, row: ContainerRow | undefined): boolean =>
+  !isUnderPolicy(caller, row) && isOwner(caller.principal, project);
+
+/** `authorize` without a turn, for each further thing that a request does. Throws FORBIDDEN, NOT_AUTHENTICATED. */
+export const checkAllowed = async (
+  context: Pick<Context, 'records' | 'runtime' | 'objects' | 'domainOf' | 'standingOf'>,
+  use: Use,
+  target: Target,
+  caller: Caller,
+  row?: ContainerRow,
+): Promise<void> => {
+  if (isUnrestricted(caller, target.project, row)) return;
+  await allow(context, use, target, caller, row);
+  if (!caller.expires || use !== 'writeObject' || !isUnderPolicy(caller, row)) return;
+  for (const action of ['s3:DeleteObject', ...(row?.versions ? ['s3:DeleteObjectVersion'] : [])])
+    await allow(context, use, target, { ...caller, action }, row);
+};
+
 /** Returns once the caller may, and at its turn where the operator bounds how often. Throws FORBIDDEN, NOT_AUTHENTICATED, RATE_LIMITED. */
 export const authorize = async (
   context: Pick<Context, 'records' | 'runtime' | 'objects' | 'rates' | 'domainOf' | 'standingOf'>,
@@ -228,8 +248,7 @@ export const authorize = async (
   caller: Caller,
   row?: ContainerRow,
 ): Promise<void> => {
-  if (isUnderPolicy(caller, row) || !isOwner(caller.principal, target.project))
-    await allow(context, use, target, caller, row);
+  if (!isUnrestricted(caller, target.project, row)) await checkAllowed(context, use, target, caller, row);
   await context.rates.take(use, target);
 };
 

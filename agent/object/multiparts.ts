@@ -111,7 +111,7 @@ export const openMultiparts = ({
       place: Place,
       made: Pick<
         MultipartRow,
-        'facts' | 'initiator' | 'checksum' | 'lock' | 'seal' | 'storageClass' | 'code'
+        'facts' | 'initiator' | 'inputs' | 'checksum' | 'lock' | 'seal' | 'storageClass' | 'code'
       >,
     ): Promise<MultipartRow> {
       const upload = newUuid();

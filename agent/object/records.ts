@@ -87,6 +87,8 @@ export interface MultipartRow {
   readonly facts: Omit<ObjectFacts, 'changedAtMs'>;
   readonly startedAtMs: number;
   readonly initiator: { readonly id: string; readonly name: string } | null;
+  /** The headers of its beginning that a policy may ask about. Absent: begun on an earlier release. */
+  readonly inputs?: Metadata;
   readonly lock?: Lock;
   readonly checksum?: { readonly name: string; readonly isWhole: boolean };
   readonly seal?: Seal | undefined;
@@ -127,6 +129,8 @@ export interface LifecycleRow {
   readonly project: string;
   readonly container: string;
   readonly rules: readonly LifecycleRule[];
+  /** As the client named it. Both names mean 128 KiB for the storage classes here. */
+  readonly minimumSize?: string;
   /** When a host last began to obey them. */
   readonly sweptAtMs: number;
   /** When the newest sweep began that came to its end, under these rules. */

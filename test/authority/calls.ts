@@ -10,17 +10,20 @@ const actionsOf = { actOnServer: serverActionNames(), actOnVolume: Object.keys(v
 const s3Values = { 'list-type': '2', partNumber: '1', uploadId: '$upload' };
 const s3Paths = { account: '/', bucket: '/:bucket', object: '/:bucket/*' };
 
-const s3Calls = Object.entries(operations).flatMap(([target, methods]) =>
-  Object.entries(methods).flatMap(([method, calls]) =>
-    Object.keys(calls).map((name) => ({
-      api: 's3',
-      name: `${method}:${target}${name && `?${name}`}`,
-      method,
-      path: `s3:${s3Paths[target]}`,
-      subresource: name && `${name}=${s3Values[name] ?? ''}`,
-    })),
-  ),
-);
+const s3Call = ({ method, target }, name) => ({
+  api: 's3',
+  name: `${method}:${target}${name && `?${name}`}`,
+  method,
+  path: `s3:${s3Paths[target]}`,
+  subresource: name && `${name}=${s3Values[name] ?? ''}`,
+});
+// A copy has the route of an upload.
+const s3Calls = Object.values(operations)
+  .filter(({ inputs }) => !inputs.has('x-amz-copy-source'))
+  .flatMap((one) => [
+    s3Call(one, one.subresource),
+    ...(one.subresource === '' && one.inputs.has('?partNumber') ? [s3Call(one, 'partNumber')] : []),
+  ]);
 
 /** By `api name`. A call has several forms if it is served at several paths. */
 export const callsOf = (served) =>

@@ -112,6 +112,8 @@ export interface Caller {
   readonly action?: string | undefined;
   /** ... whether what is written goes. */
   readonly deletes?: boolean;
+  /** It sets a time at which the object that it writes is deleted. */
+  readonly expires?: boolean;
   /** Of a temporary key: nothing is open to it that these do not allow too. */
   readonly limits?: readonly Statement[] | undefined;
   /** What those policies may ask about the request to a bucket of that project. */

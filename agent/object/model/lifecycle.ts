@@ -148,15 +148,23 @@ export const isLoneMarkerExpired = (
     return 'markers' in expiration || nowMs >= dueMs(subject.changedAtMs, expiration.days);
   });
 
-export const isUploadExpired = (
+interface Upload {
+  readonly name: string;
+  readonly startedAtMs: number;
+}
+
+/** When the first rule aborts an unfinished upload, and which. */
+export const abortOf = (
   rules: readonly LifecycleRule[],
-  { name, startedAtMs }: { readonly name: string; readonly startedAtMs: number },
-  nowMs: number,
-): boolean =>
-  rules.some(
-    ({ isOn, filter, abortDays }) =>
-      isOn &&
-      abortDays !== undefined &&
-      name.startsWith(filter.prefix ?? '') &&
-      nowMs >= dueMs(startedAtMs, abortDays),
-  );
+  { name, startedAtMs }: Upload,
+): { readonly id: string; readonly atMs: number } | undefined =>
+  rules
+    .flatMap(({ id, isOn, filter, abortDays }) =>
+      isOn && abortDays !== undefined && name.startsWith(filter.prefix ?? '')
+        ? [{ id, atMs: dueMs(startedAtMs, abortDays) }]
+        : [],
+    )
+    .sort((a, b) => a.atMs - b.atMs)[0];
+
+export const isUploadExpired = (rules: readonly LifecycleRule[], upload: Upload, nowMs: number): boolean =>
+  nowMs >= (abortOf(rules, upload)?.atMs ?? Number.POSITIVE_INFINITY);

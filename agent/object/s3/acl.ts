@@ -11,10 +11,9 @@ import { type Acl, aclAsked, checkGrants } from './acl-request.ts';
 import { record, type S3Ask, type S3Context } from './ask.ts';
 import { xmlAnswer } from './bucket.ts';
 import { changeSettings, openBucket, placeIn } from './bucket-access.ts';
-import { openObject } from './object.ts';
 import { grantsToBucket, ownerOf } from './object-owner.ts';
+import { openRow } from './open-object.ts';
 import { s3Error } from './s3-error.ts';
-import { versionAsked } from './version.ts';
 import { parseXml, readText } from './xml-reader.ts';
 
 /** `.r:*` lets the public in, `project:*` a project, `*:*` whoever has a token; the rest S3 has no words for. */
@@ -47,14 +46,12 @@ const aclPut = async (ask: S3Ask, project: string): Promise<Acl> => {
 };
 
 export const getBucketAcl = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
-  const action = { name: 's3:GetBucketAcl', use: 'readAccount', grant: 'READ_ACP' } as const;
-  const { project, row } = await openBucket(context, ask, action);
+  const { project, row } = await openBucket(context, ask);
   return xmlAnswer(aclXml(project, ofLists(row), row.bucket));
 };
 
 export const putBucketAcl = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
-  const action = { name: 's3:PutBucketAcl', use: 'writeContainer', grant: 'WRITE_ACP' } as const;
-  const bucket = await openBucket(context, ask, action);
+  const bucket = await openBucket(context, ask);
   const acl = await aclPut(ask, bucket.project);
   checkGrants(acl.grants, bucket.row.bucket);
   await checkGrantees(context, acl.grants);
@@ -64,33 +61,19 @@ export const putBucketAcl = async (context: S3Context, ask: S3Ask): Promise<ApiA
 };
 
 export const getObjectAcl = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
-  const versionId = versionAsked(ask);
-  const name = versionId === undefined ? 's3:GetObjectAcl' : 's3:GetObjectVersionAcl';
-  const { bucket, row } = await openObject(
-    context,
-    ask,
-    { name, use: 'readAccount', grant: 'READ_ACP' },
-    { bucket: ask.bucket, key: ask.key, versionId },
-  );
+  const { bucket, row } = await openRow(context, ask);
   const owner = ownerOf(row, bucket.row.bucket, bucket.project);
   return xmlAnswer(aclXml(owner, grantsOfList(bucket.row.readList, 'READ', false), row));
 };
 
 export const putObjectAcl = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
-  const versionId = versionAsked(ask);
-  const name = versionId === undefined ? 's3:PutObjectAcl' : 's3:PutObjectVersionAcl';
-  const { bucket, row, named } = await openObject(
-    context,
-    ask,
-    { name, use: 'writeContainer', grant: 'WRITE_ACP' },
-    { bucket: ask.bucket, key: ask.key, versionId },
-  );
+  const { bucket, row } = await openRow(context, ask);
   const owner = ownerOf(row, bucket.row.bucket, bucket.project);
   const more = owner === bucket.project ? undefined : grantsToBucket(ask.headers, bucket.project);
   const acl = { ...(await aclPut(ask, owner)), ...(more && { grants: more }) };
   checkGrants(acl.grants, bucket.row.bucket);
   await checkGrantees(context, acl.grants);
-  await context.objects.amend(placeIn(bucket, ask.key), { judged: named }, () => acl);
+  await context.objects.amend(placeIn(bucket, ask.key), { judged: row }, () => acl);
   record(context, ask, 'object.acl');
   return {};
 };

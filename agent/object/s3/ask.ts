@@ -1,4 +1,5 @@
 /** A request to S3 whose sender is known, and how its change gets into the journal. */
+
 import type { RequestId } from '../../../proto/ids.ts';
 import { type ApiAnswer, actorOf } from '../../http/port.ts';
 import type { Caller } from '../access/access-list.ts';
@@ -7,6 +8,8 @@ import type { Context } from '../context.ts';
 import type { Reader } from '../use-case/readable.ts';
 import type { Address } from './address.ts';
 import type { FormFields, SignForm } from './form-sign-in.ts';
+import type { Operation } from './operation.ts';
+import type { Headers } from './sign/headers.ts';
 import type { SignedIn } from './sign-in.ts';
 import type { Trail } from './trail.ts';
 
@@ -20,8 +23,12 @@ export interface S3Ask extends SignedIn, Address {
   readonly origin: string;
   /** Did the client use TLS? */
   readonly isSecure: boolean;
+  readonly tlsVersion: string | undefined;
   readonly isVirtualHost: boolean;
   readonly remoteAddress: string;
+  readonly operation: Operation;
+  /** Inputs that stand in its body, its upload or its source, named as their headers. They count for permissions. */
+  readonly stated?: Headers;
   readonly caller: Caller;
   readonly trail: Trail;
   readonly signal: AbortSignal;

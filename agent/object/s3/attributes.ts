@@ -5,13 +5,11 @@ import type { ObjectRow } from '../object-row.ts';
 import { httpDate } from '../time.ts';
 import type { S3Ask, S3Context } from './ask.ts';
 import { xmlAnswer } from './bucket.ts';
-import { versionHeader } from './facts.ts';
+import { checksumXml, versionHeader } from './facts.ts';
 import { keysMax } from './limits.ts';
-import { openObject } from './object.ts';
+import { openObject } from './open-object.ts';
 import { s3Error } from './s3-error.ts';
-import { kindOfValue } from './sign/joined-checksum.ts';
 import { storageClassOf } from './storage-class.ts';
-import { versionAsked } from './version.ts';
 import { element, optional, root, type Xml } from './xml.ts';
 
 const known = ['ETag', 'Checksum', 'ObjectParts', 'StorageClass', 'ObjectSize'];
@@ -54,25 +52,12 @@ const partsXml = (row: ObjectRow, { headers }: S3Ask): Xml | undefined => {
 
 export const getAttributes = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
   const asked = attributesAsked(ask);
-  const { bucket, row, thing } = await openObject(
-    context,
-    ask,
-    { name: 's3:GetObjectAttributes', use: 'readObject' },
-    { bucket: ask.bucket, key: ask.key, versionId: versionAsked(ask) },
-  );
-  const { checksum } = row;
+  const { bucket, row, thing } = await openObject(context, ask);
   const when = (name: string, xml: Xml | undefined): Xml | undefined => (asked.has(name) ? xml : undefined);
   return xmlAnswer(
     root('GetObjectAttributesResponse', [
       when('ETag', element('ETag', thing.etag)),
-      when(
-        'Checksum',
-        checksum &&
-          element('Checksum', [
-            element(`Checksum${checksum.name}`, checksum.value),
-            element('ChecksumType', kindOfValue(checksum.value)),
-          ]),
-      ),
+      when('Checksum', row.checksum && element('Checksum', checksumXml(row))),
       when('ObjectParts', partsXml(row, ask)),
       when('StorageClass', element('StorageClass', storageClassOf(row))),
       when('ObjectSize', element('ObjectSize', thing.bytes)),

@@ -1,14 +1,9 @@
-/**
- * Opening a bucket for a call: whose container it is, and whether the caller may do to it what S3 calls `action`.
- * All calls come through here, so what lets somebody in or keeps somebody out is decided in one place.
- */
+/** Opening a bucket for a call: whose container it is, and whether the caller has what the operation needs. */
 
-import { hasCode, ShoalError } from '../../../proto/error.ts';
+import { hasCode } from '../../../proto/error.ts';
 import { isSuspended } from '../../identity/project-standing.ts';
-import { isReseller, type Use } from '../access/access.ts';
-import { grantsAllow } from '../access/grants-allow.ts';
-import { authorize, placeOf } from '../context.ts';
-import type { Permission } from '../model/acl-grant.ts';
+import { isReseller } from '../access/access.ts';
+import { placeOf } from '../context.ts';
 import type { Asker } from '../model/asker.ts';
 import type { BucketSettings } from '../model/bucket-settings.ts';
 import type { Place } from '../place.ts';
@@ -16,20 +11,11 @@ import { accountKey, type ContainerRow } from '../records.ts';
 import { aheadOf, type Target } from '../use-case/store-object.ts';
 import { checkGrantees } from './acl-grantee.ts';
 import { checkGrants, grantsAsked } from './acl-request.ts';
-import type { Address } from './address.ts';
 import type { S3Ask, S3Context } from './ask.ts';
 import type { Bucket } from './found-bucket.ts';
+import { checkPermissions } from './permissions.ts';
 import { s3Error } from './s3-error.ts';
 import { versionAsked } from './version.ts';
-
-/** What a call does: in the words of S3's policies, and of the access lists of containers. */
-export interface Action {
-  /** `s3:GetObject` and the like. */
-  readonly name: `s3:${string}`;
-  readonly use: Use;
-  /** The grant that allows it to others: of the bucket, or of the object where it is about one. */
-  readonly grant?: Permission;
-}
 
 export const noBucket = (name: string) =>
   s3Error('NoSuchBucket', undefined, { fields: { BucketName: name } });
@@ -58,47 +44,10 @@ const find = async (
 };
 
 /** A caller may say whose the bucket must be: names are free again once their bucket is gone. Throws AccessDenied. */
-const checkOwner = ({ headers, bucket }: S3Ask, { name, project }: Bucket): void => {
-  const expected = headers[`x-amz-${name === bucket ? '' : 'source-'}expected-bucket-owner`];
-  if (expected === undefined || expected === project) return;
-  const cause = new ShoalError('FORBIDDEN', 'The bucket belongs to another account', {
-    details: { isDenied: true },
-  });
-  throw s3Error('AccessDenied', undefined, { cause });
+export const checkOwner = ({ headers }: S3Ask, { project }: Bucket, isSource = false): void => {
+  const expected = headers[isSource ? 'x-amz-source-expected-bucket-owner' : 'x-amz-expected-bucket-owner'];
+  if (expected !== undefined && expected !== project) throw s3Error('AccessDenied');
 };
-
-/** Throws AccessDenied. A grant of S3's own may allow what the use alone does not; a policy that denies has the last word. */
-export const allow = async (
-  context: S3Context,
-  ask: S3Ask,
-  action: Action,
-  bucket: Bucket,
-  key: string,
-  versionId: string | undefined = versionAsked(ask),
-): Promise<void> => {
-  const { caller } = ask;
-  const { name, project, row } = bucket;
-  checkOwner(ask, bucket);
-  const target = { project, container: name, object: key, versionId };
-  try {
-    await authorize(context, action.use, target, { ...caller, action: action.name }, row);
-  } catch (cause) {
-    if (!hasCode(cause, 'NOT_AUTHENTICATED', 'FORBIDDEN')) throw cause;
-    const isDenied = cause.details.isDenied === true;
-    const grants = key === '' ? row.bucket?.grants : undefined;
-    if (action.grant && !isDenied && grantsAllow(grants, action.grant, caller.principal, row.bucket)) {
-      caller.usedList?.();
-      return;
-    }
-    throw s3Error('AccessDenied', undefined, { cause });
-  }
-};
-
-/** Was it a policy that denied it, so that no grant may allow it? */
-export const isDenied = (refusal: unknown): boolean =>
-  refusal instanceof ShoalError &&
-  refusal.cause instanceof ShoalError &&
-  refusal.cause.details.isDenied === true;
 
 /** Whoever may do what to it. Throws NoSuchBucket, and AccessDenied if its project is disabled or deleted. */
 export const findBucket = async (
@@ -117,14 +66,10 @@ export const findBucket = async (
 };
 
 /** Throws NoSuchBucket, AccessDenied. */
-export const openBucket = async (
-  context: S3Context,
-  ask: S3Ask,
-  action: Action,
-  { bucket: name, key }: Address = ask,
-): Promise<Bucket> => {
-  const bucket = await findBucket(context, ask, name);
-  await allow(context, ask, action, bucket, key);
+export const openBucket = async (context: S3Context, ask: S3Ask): Promise<Bucket> => {
+  const bucket = await findBucket(context, ask, ask.bucket);
+  checkOwner(ask, bucket);
+  await checkPermissions(context, ask, { bucket, key: ask.key, versionId: versionAsked(ask) });
   return bucket;
 };
 
@@ -149,15 +94,21 @@ export const changeSettings = async (
 export const placeIn = ({ project, name, row }: Bucket, key: string, asker?: Asker): Place =>
   placeOf({ project, container: name, object: key }, row, asker);
 
+interface TargetOptions {
+  /** What is announced of a new object. */
+  readonly bytes?: number | undefined;
+  /** The request's bucket, if it was looked up already. */
+  readonly found?: Bucket;
+}
+
 /**
  * A key that may be written, and what its account has to say about room. The bucket is mostly the caller's own, so what
- * else has to be read of it is read beside it. `bytes`: what is announced of a new object.
+ * else has to be read of it is read beside it.
  */
 export const openTarget = async (
   context: S3Context,
   ask: S3Ask,
-  action: Action,
-  bytes?: number,
+  { bytes, found }: TargetOptions = {},
 ): Promise<Target> => {
   const { accounts } = context.records;
   const own = ownProject(ask);
@@ -165,7 +116,12 @@ export const openTarget = async (
   ownAccount?.catch(() => {});
   const path = own === undefined ? undefined : { project: own, container: ask.bucket, object: ask.key };
   const ahead = path && aheadOf(context, path, bytes);
-  const bucket = await openBucket(context, ask, action);
+  const bucket = found ?? (await findBucket(context, ask, ask.bucket));
+  checkOwner(ask, bucket);
+  await checkPermissions(context, ask, {
+    bucket,
+    key: ask.key,
+  });
   const grants = grantsAsked(ask.headers);
   checkGrants(grants, bucket.row.bucket, ask.headers);
   await checkGrantees(context, grants);

@@ -1,9 +1,12 @@
 /** The policy of a bucket, and whether it lets the public in. */
+
 import { hasCode } from '../../../proto/error.ts';
 import type { ApiAnswer } from '../../http/port.ts';
+import { upgradeFirst } from '../../membership/formats.ts';
 import { isKnownAction } from '../bucket-policy/actions.ts';
 import { statementsOf } from '../bucket-policy/decide.ts';
 import { parsePolicy, type Statement } from '../bucket-policy/document.ts';
+import { laterFacts } from '../bucket-policy/facts.ts';
 import { isPublic } from '../bucket-policy/public-policy.ts';
 import { policyBytesMax } from '../limits.ts';
 import { record, type S3Ask, type S3Context } from './ask.ts';
@@ -22,7 +25,7 @@ const policyOf = ({ name, row }: Bucket): string => {
 };
 
 export const getBucketPolicy = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
-  const bucket = await openBucket(context, ask, { name: 's3:GetBucketPolicy', use: 'readAccount' });
+  const bucket = await openBucket(context, ask);
   return { headers: { 'Content-Type': 'application/json' }, body: Buffer.from(policyOf(bucket)) };
 };
 
@@ -43,9 +46,16 @@ const readPolicy = (text: string, bucket: string): readonly Statement[] => {
 };
 
 export const putBucketPolicy = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
-  const bucket = await openBucket(context, ask, { name: 's3:PutBucketPolicy', use: 'writeContainer' });
+  const bucket = await openBucket(context, ask);
   const policy = (await wholeBody(ask, policyBytesMax)).toString();
   const statements = readPolicy(policy, bucket.name);
+  const named = JSON.stringify(statements).toLowerCase();
+  const later = laterFacts.find((key) => named.includes(key));
+  if (later && !context.formats.has('requestConditionKeys'))
+    throw s3Error(
+      'MalformedPolicy',
+      upgradeFirst('requestConditionKeys', `use the condition key ${later}`).message,
+    );
   await changeSettings(context, bucket, ({ publicAccess }) => {
     if (publicAccess?.blockPolicy && isPublic(statements))
       throw s3Error('AccessDenied', 'Public policies are blocked for this bucket');
@@ -56,14 +66,14 @@ export const putBucketPolicy = async (context: S3Context, ask: S3Ask): Promise<A
 };
 
 export const deleteBucketPolicy = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
-  const bucket = await openBucket(context, ask, { name: 's3:DeleteBucketPolicy', use: 'writeContainer' });
+  const bucket = await openBucket(context, ask);
   await changeSettings(context, bucket, () => ({ policy: undefined }));
   record(context, ask, 'container.policy');
   return { status: 204 };
 };
 
 export const getPolicyStatus = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
-  const bucket = await openBucket(context, ask, { name: 's3:GetBucketPolicyStatus', use: 'readAccount' });
+  const bucket = await openBucket(context, ask);
   const statements = statementsOf(policyOf(bucket), bucket.name);
   return xmlAnswer(root('PolicyStatus', [element('IsPublic', isPublic(statements))]));
 };

@@ -1,8 +1,8 @@
 /** Buckets: list, create, look, delete, and where they are. */
+
 import { isDeepStrictEqual } from 'node:util';
 import { hasCode } from '../../../proto/error.ts';
 import type { ApiAnswer } from '../../http/port.ts';
-import { authorize } from '../context.ts';
 import { type BucketSettings, type Ownership, ownerships } from '../model/bucket-settings.ts';
 import type { ContainerRow } from '../records.ts';
 import { removeContainer } from '../use-case/remove-container.ts';
@@ -10,10 +10,14 @@ import { checkGrantees } from './acl-grantee.ts';
 import { aclAsked } from './acl-request.ts';
 import { record, type S3Ask, type S3Context } from './ask.ts';
 import { noBucket, openBucket, wantedProject } from './bucket-access.ts';
+import { stating } from './caller.ts';
+import { checkElements } from './inputs.ts';
 import { bucketsMax } from './limits.ts';
+import { checkPermissions } from './permissions.ts';
 import { s3Error } from './s3-error.ts';
+import { parseTagging } from './tags.ts';
 import { element, optional, root, type Xml, xmlType } from './xml.ts';
-import { parseXml, readText, textOf } from './xml-reader.ts';
+import { childOf, parseXml, readText, textOf } from './xml-reader.ts';
 
 /** S3's region where none is asked for; its location is said by saying none. */
 const regionDefault = 'us-east-1';
@@ -43,7 +47,7 @@ const checkBucketName = (name: string): string => {
 
 export const listBuckets = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
   const project = wantedProject(ask);
-  await authorize(context, 'readAccount', { project, container: '' }, ask.caller);
+  await checkPermissions(context, ask, { bucket: { project, name: '' }, key: '' });
   const { query } = ask;
   const max = Math.min(bucketsMax, Number(query.get('max-buckets') ?? bucketsMax) || bucketsMax);
   const prefix = query.get('prefix') ?? '';
@@ -52,12 +56,20 @@ export const listBuckets = async (context: S3Context, ask: S3Ask): Promise<ApiAn
   const buckets: Xml[] = [];
   let next: string | undefined;
   let last = '';
-  for await (const { name, createdAtMs } of context.containers.walk(project, { prefix, marker })) {
+  for await (const { name, createdAtMs, bucket } of context.containers.walk(project, { prefix, marker })) {
+    const region = bucket?.location ?? regionDefault;
+    if (region !== (query.get('bucket-region') || region)) continue;
     if (buckets.length >= max) {
       next = Buffer.from(last).toString('base64url');
       break;
     }
-    buckets.push(element('Bucket', [element('Name', name), element('CreationDate', timeText(createdAtMs))]));
+    buckets.push(
+      element('Bucket', [
+        element('Name', name),
+        element('CreationDate', timeText(createdAtMs)),
+        element('BucketRegion', region),
+      ]),
+    );
     last = name;
   }
   const name = ask.principal?.scope.kind === 'project' ? ask.principal.scope.name : project;
@@ -72,14 +84,18 @@ export const listBuckets = async (context: S3Context, ask: S3Ask): Promise<ApiAn
 };
 
 /** Throws MalformedXML, InvalidLocationConstraint on what is no region's name. */
-const locationAsked = async (ask: S3Ask): Promise<string | undefined> => {
+const configurationAsked = async (ask: S3Ask): Promise<Pick<BucketSettings, 'location' | 'tags'>> => {
   const text = await readText(ask);
-  if (text.trim() === '') return undefined;
+  if (text.trim() === '') return {};
   const node = parseXml(text);
   if (node.name !== 'CreateBucketConfiguration') throw s3Error('MalformedXML');
+  checkElements(ask.operation, node);
   const location = textOf(node, 'LocationConstraint') || undefined;
   if (location !== undefined && !/^[\w-]{1,64}$/.test(location)) throw s3Error('InvalidLocationConstraint');
-  return location === regionDefault ? undefined : location;
+  return {
+    ...(location !== undefined && location !== regionDefault && { location }),
+    ...(childOf(node, 'Tags')?.children.length ? { tags: parseTagging(node, 'bucket', 'Tags') } : {}),
+  };
 };
 
 /** Throws InvalidArgument. */
@@ -103,22 +119,24 @@ const isAsAsked = ({ bucket, readList, writeList }: ContainerRow, asked: BucketS
   isDeepStrictEqual(bucket?.grants ?? [], asked.grants ?? []) &&
   bucket?.grantsAreAll === asked.grantsAreAll &&
   (asked.ownership === undefined || asked.ownership === bucket?.ownership) &&
+  (!asked.tags || isDeepStrictEqual(asked.tags, bucket?.tags)) &&
   (!asked.lock || bucket?.lock !== undefined);
 
 export const createBucket = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
   const { containers, bucketNames } = context;
   const project = wantedProject(ask);
   const name = checkBucketName(ask.bucket);
-  const caller = { ...ask.caller, action: 's3:CreateBucket' };
-  await authorize(context, 'writeContainer', { project, container: name }, caller);
-  const location = await locationAsked(ask);
+  const resource = { bucket: { project, name }, key: '' };
+  await checkPermissions(context, ask, resource);
+  const configuration = await configurationAsked(ask);
+  if (configuration.tags) await checkPermissions(context, stating(ask, { '<Tags>': '' }), resource);
   const ownership = ownershipAsked(ask);
   const acl = aclAsked(ask.headers);
   if (ownership === 'BucketOwnerEnforced' && acl.grants && acl.grants.length > 0)
     throw s3Error('InvalidBucketAclWithObjectOwnership');
   await checkGrantees(context, acl.grants);
   const settings: BucketSettings = {
-    ...(location === undefined ? {} : { location }),
+    ...configuration,
     ...(ownership === undefined ? {} : { ownership }),
     ...(acl.grants ? acl : {}),
     ...(ask.headers['x-amz-bucket-object-lock-enabled']?.toLowerCase() === 'true' ? { lock: {} } : {}),
@@ -140,17 +158,14 @@ export const createBucket = async (context: S3Context, ask: S3Ask): Promise<ApiA
 };
 
 export const headBucket = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
-  const { row } = await openBucket(context, ask, { name: 's3:ListBucket', use: 'readContainer' });
+  const { row } = await openBucket(context, ask);
   return {
     headers: { 'Content-Type': xmlType, 'x-amz-bucket-region': row.bucket?.location ?? regionDefault },
   };
 };
 
 export const deleteBucket = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
-  const { project, name } = await openBucket(context, ask, {
-    name: 's3:DeleteBucket',
-    use: 'writeContainer',
-  });
+  const { project, name } = await openBucket(context, ask);
   try {
     await removeContainer(context, { project, container: name });
   } catch (cause) {
@@ -164,6 +179,6 @@ export const deleteBucket = async (context: S3Context, ask: S3Ask): Promise<ApiA
 };
 
 export const getLocation = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
-  const { row } = await openBucket(context, ask, { name: 's3:GetBucketLocation', use: 'readContainer' });
+  const { row } = await openBucket(context, ask);
   return xmlAnswer(root('LocationConstraint', row.bucket?.location ?? ''));
 };

@@ -3,37 +3,46 @@ import type { Caller } from '../access/access-list.ts';
 import { type Facts, factsOf } from '../bucket-policy/facts.ts';
 import { askerOf } from '../model/asker.ts';
 import type { S3Ask } from './ask.ts';
+import type { Input } from './operation.ts';
+import type { Headers } from './sign/headers.ts';
 
-export const callerOf = ({
-  principal,
-  limits,
-  headers,
-  query,
-  remoteAddress,
-  isSecure,
-  requestId,
-  trail,
-}: Pick<
-  S3Ask,
-  'principal' | 'limits' | 'headers' | 'query' | 'remoteAddress' | 'isSecure' | 'requestId' | 'trail'
->): Caller => ({
-  principal,
-  limits,
-  asker: askerOf({ principal, remoteAddress, requestId }),
-  referrer: headers.referer,
+type Request = Omit<S3Ask, 'caller'>;
+
+/** Undefined also if the operation does not declare it, since it has no effect then. */
+export const inputOf = ({ operation, stated, headers, query }: Request, input: Input): string | undefined => {
+  if (stated?.[input] !== undefined || !operation.inputs.has(input)) return stated?.[input];
+  return input.startsWith('?') ? (query.get(input.slice(1)) ?? undefined) : headers[input];
+};
+
+const factsAbout =
+  (ask: Request) =>
+  (project: string, nowMs: number): Facts =>
+    factsOf({
+      principal: ask.principal,
+      signature: ask.signature,
+      project,
+      headers: ask.headers,
+      input: (name) => inputOf(ask, name),
+      remoteAddress: ask.remoteAddress,
+      isSecure: ask.isSecure,
+      tlsVersion: ask.tlsVersion,
+      nowMs,
+    });
+
+export const callerOf = (ask: Request): Caller => ({
+  principal: ask.principal,
+  limits: ask.limits,
+  asker: askerOf(ask),
+  referrer: ask.headers.referer,
   judged: {},
   usedList: () => {
-    trail.isByList = true;
+    ask.trail.isByList = true;
   },
-  facts: (project, nowMs) =>
-    factsOf({
-      ...{ principal, project, headers, query, remoteAddress, nowMs },
-      isSecure,
-    }),
+  facts: factsAbout(ask),
 });
 
-/** The same caller, of whose request more is known. */
-export const knowing = (caller: Caller, more: Iterable<readonly [string, readonly string[]]>): Caller => ({
-  ...caller,
-  facts: (...of): Facts => new Map([...(caller.facts?.(...of) ?? []), ...more]),
-});
+/** The same request, with inputs that do not stand in its headers. */
+export const stating = (ask: S3Ask, stated: Headers): S3Ask => {
+  const more = { ...ask, stated };
+  return { ...more, caller: { ...ask.caller, facts: factsAbout(more) } };
+};

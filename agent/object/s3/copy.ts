@@ -1,55 +1,65 @@
 /** CopyObject: an object's chunks get a second user, no byte moves. */
+
 import type { ApiAnswer } from '../../http/port.ts';
 import { anewIfReplaced } from '../access/judged-object.ts';
 import { objectBytesMax } from '../limits.ts';
-import type { ObjectRow } from '../object-row.ts';
+import { isJoined, type ObjectRow } from '../object-row.ts';
 import { checkConditions } from '../read/conditions.ts';
 import { httpSeconds } from '../time.ts';
 import { copyCheck, copyInto, storeInto } from '../use-case/store-object.ts';
-import { addressOf } from './address.ts';
+import { addressOf, decodePath } from './address.ts';
 import { record, type S3Ask, type S3Context } from './ask.ts';
 import { timeText, xmlAnswer } from './bucket.ts';
-import { openTarget, placeIn } from './bucket-access.ts';
+import { findBucket, openTarget, placeIn } from './bucket-access.ts';
+import { stating } from './caller.ts';
 import { expirationHeader } from './expiration.ts';
-import { etagOf, factsOfCopy, newVersionHeader, versionHeader } from './facts.ts';
+import {
+  checksumXml,
+  etagOf,
+  factsOfCopy,
+  newVersionHeader,
+  redirectHeader,
+  versionHeader,
+} from './facts.ts';
 import { lockAsked } from './lock-words.ts';
-import { type ObjectName, type Opened, openObject } from './object.ts';
 import { ownerFacts } from './object-owner.ts';
+import { type ObjectName, type Opened, openObject } from './open-object.ts';
+import { mayKnow } from './permissions.ts';
 import { s3Error } from './s3-error.ts';
-import { sealAsked, sealHeaders, sourcePrefix } from './sse.ts';
+import type { Headers } from './sign/headers.ts';
+import { parseChecksumName, summed } from './sign/joined-checksum.ts';
+import { sealAsked, sealHeaders } from './sse.ts';
 import { storageClassAsked, storageClassHeader } from './storage-class.ts';
+import { taggingHeader } from './tags.ts';
 import { parseVersionId } from './version.ts';
 import { orNoBucket, writeCheck } from './write-checks.ts';
 import { element, root } from './xml.ts';
 
 export const sourceVersionHeader = 'x-amz-copy-source-version-id';
 
-/** `x-amz-copy-source: /bucket/key?versionId=id`, percent-encoded. Throws InvalidArgument. */
+/** `x-amz-copy-source: /bucket/key?versionId=id`, percent-encoded; as on Amazon, `+` is a space. Throws InvalidArgument. */
 export const copySourceOf = ({ headers }: S3Ask): ObjectName => {
-  const [path = '', id] = (headers['x-amz-copy-source'] ?? '').split(/\?versionId=(.*)$/s);
+  const [path = '', id] = (headers['x-amz-copy-source'] ?? '')
+    .replaceAll(/[+\x80-\xff]/g, (byte) => (byte === '+' ? ' ' : `%${byte.charCodeAt(0).toString(16)}`))
+    .split(/\?versionId=(.*)$/s);
   const { bucket, key } = addressOf(path, '');
   if (bucket === '' || key === '')
     throw s3Error(
       'InvalidArgument',
       'Copy Source must mention the source bucket and key: sourcebucket/sourcekey',
     );
-  return { bucket, key, versionId: id === undefined ? undefined : parseVersionId(id) };
+  return {
+    bucket,
+    key,
+    versionId: id === undefined ? undefined : parseVersionId(decodePath(id)),
+    isSource: true,
+  };
 };
 
 /** Opens it and looks at `x-amz-copy-source-if-*`. Throws PreconditionFailed. */
 export const openSource = async (context: S3Context, ask: S3Ask, from: ObjectName): Promise<Opened> => {
   ask.trail.source = from;
-  const opened = await openObject(
-    context,
-    ask,
-    {
-      name: from.versionId === undefined ? 's3:GetObject' : 's3:GetObjectVersion',
-      use: 'readObject',
-      grant: 'READ',
-    },
-    from,
-    sourcePrefix,
-  );
+  const opened = await openObject(context, ask, from);
   const prefix = 'x-amz-copy-source-';
   const conditions = Object.fromEntries(
     Object.entries(ask.headers).flatMap(([name, value]) =>
@@ -62,6 +72,20 @@ export const openSource = async (context: S3Context, ask: S3Ask, from: ObjectNam
   return opened;
 };
 
+/** The tags that the copy gets, as an input. Those of the source are read and set anew. Throws AccessDenied. */
+const tagsOfCopy = async (context: S3Context, ask: S3Ask, { row, home }: Opened): Promise<Headers> => {
+  if (ask.headers['x-amz-tagging-directive'] === 'REPLACE') return {};
+  const hasTags = Object.keys(row.tags ?? {}).length > 0;
+  if (hasTags && !(await mayKnow(context, ask, 'tags', home))) throw s3Error('AccessDenied');
+  return taggingHeader(row.tags);
+};
+
+/** Does it ask for anything that the source does not have already? */
+const isChange = (headers: Headers): boolean =>
+  [headers['x-amz-metadata-directive'], headers['x-amz-tagging-directive']].includes('REPLACE') ||
+  sealAsked(headers) !== undefined ||
+  ['x-amz-storage-class', 'x-amz-checksum-algorithm', redirectHeader].some((name) => headers[name]);
+
 const copyOnce = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
   const { range } = ask.headers;
   if (range !== undefined)
@@ -69,16 +93,13 @@ const copyOnce = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
       fields: { ArgumentName: 'Range', ArgumentValue: range },
     });
   const from = copySourceOf(ask);
-  const target = await openTarget(context, ask, { name: 's3:PutObject', use: 'writeObject' });
-  const { bucket, row, named, thing, isLinked } = await openSource(context, ask, from);
+  const destination = await findBucket(context, ask, ask.bucket);
+  const opened = await openSource(context, ask, from);
+  const asking = stating(ask, await tagsOfCopy(context, ask, opened));
+  const target = await openTarget(context, asking, { found: destination });
+  const { bucket, row, named, thing } = opened;
   const isItself = from.bucket === ask.bucket && from.key === ask.key && from.versionId === undefined;
-  const directives = [ask.headers['x-amz-metadata-directive'], ask.headers['x-amz-tagging-directive']];
-  if (
-    isItself &&
-    !directives.includes('REPLACE') &&
-    !sealAsked(ask.headers) &&
-    !ask.headers['x-amz-storage-class']
-  )
+  if (isItself && !isChange(ask.headers))
     throw s3Error(
       'InvalidRequest',
       "This copy request is illegal because it is trying to copy an object to itself without changing the object's metadata, storage class, website redirect location or encryption attributes.",
@@ -101,10 +122,15 @@ const copyOnce = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
   const wish = sealAsked(ask.headers);
   // Swift's large objects become one plain object; a link's target has its own place; another key makes other bytes.
   const managed = wish?.kind === 'customer' ? undefined : wish;
-  const isNew = thing.isLarge || isLinked || row.seal?.kind === 'customer' || wish?.kind === 'customer';
+  const isNew = thing.isLarge || row !== named || row.seal?.kind === 'customer' || wish?.kind === 'customer';
+  const algorithm = ask.headers['x-amz-checksum-algorithm'];
+  const name = algorithm === undefined ? row.checksum?.name : parseChecksumName(algorithm);
+  const sum = (bytes: AsyncIterable<Uint8Array>) =>
+    name ? summed(bytes, name, thing.bytes) : { source: bytes };
+  const lacksSum = algorithm !== undefined && (row.checksum?.name !== name || isJoined(row));
   const copied = isNew
     ? await storeInto(context, target, {
-        source: thing.read({}),
+        ...sum(thing.read({})),
         facts: factsOf(row),
         bytes: thing.bytes,
         signal: ask.signal,
@@ -120,6 +146,8 @@ const copyOnce = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
           lock,
           storageClass,
           wish: managed,
+          sum,
+          mustRead: lacksSum,
         }).catch(orNoBucket(ask.bucket))
       ).row;
   record(context, ask, 'object.copy', { from: `${from.bucket}/${from.key}`, bytes: copied.bytes });
@@ -127,6 +155,7 @@ const copyOnce = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
     root('CopyObjectResult', [
       element('LastModified', timeText(copied.changedAtMs)),
       element('ETag', etagOf(copied)),
+      ...checksumXml(copied),
     ]),
     {
       ...newVersionHeader(target.container, copied),

@@ -12,14 +12,14 @@ import { s3Error } from './s3-error.ts';
 import { readXml } from './xml-reader.ts';
 
 export const getCors = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
-  const { name, row } = await openBucket(context, ask, { name: 's3:GetBucketCORS', use: 'readAccount' });
+  const { name, row } = await openBucket(context, ask);
   const rules = row.bucket?.cors;
   if (!rules) throw s3Error('NoSuchCORSConfiguration', undefined, { fields: { BucketName: name } });
   return xmlAnswer(corsXml(rules));
 };
 
 export const putCors = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
-  const bucket = await openBucket(context, ask, { name: 's3:PutBucketCORS', use: 'writeContainer' });
+  const bucket = await openBucket(context, ask);
   const cors = readCors(await readXml(ask, 'CORSConfiguration', corsBytesMax));
   await changeSettings(context, bucket, () => ({ cors }));
   record(context, ask, 'container.cors');
@@ -27,7 +27,7 @@ export const putCors = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer
 };
 
 export const deleteCors = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
-  const bucket = await openBucket(context, ask, { name: 's3:PutBucketCORS', use: 'writeContainer' });
+  const bucket = await openBucket(context, ask);
   await changeSettings(context, bucket, () => ({ cors: undefined }));
   record(context, ask, 'container.cors');
   return { status: 204 };

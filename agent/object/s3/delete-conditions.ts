@@ -3,7 +3,7 @@
  * time for directory buckets alone. Pure.
  */
 import type { ShoalError } from '../../../proto/error.ts';
-import { httpSeconds } from '../time.ts';
+import { httpDate, httpSeconds } from '../time.ts';
 import type { Check } from '../write/object-turn.ts';
 import { noObject } from '../write/object-versions.ts';
 import { s3Error } from './s3-error.ts';
@@ -55,6 +55,19 @@ export const parseConditions = (object: XmlNode): DeleteConditions | undefined =
   const of = (name: string) => [name, textOf(object, name)] as const;
   return conditionsOf(textOf(object, 'ETag') || undefined, of('Size'), of('LastModifiedTime'));
 };
+
+/** The conditions of one of many, as the headers of a single deletion. */
+export const conditionHeaders = ({
+  match,
+  bytes,
+  modifiedSeconds,
+}: Partial<DeleteConditions> = {}): Headers => ({
+  ...(match !== undefined && { 'if-match': match }),
+  ...(bytes !== undefined && { 'x-amz-if-match-size': String(bytes) }),
+  ...(modifiedSeconds !== undefined && {
+    'x-amz-if-match-last-modified-time': httpDate(modifiedSeconds * 1000),
+  }),
+});
 
 const failed = (condition: string): ShoalError =>
   s3Error('PreconditionFailed', undefined, { fields: { Condition: condition } });

@@ -12,8 +12,10 @@ import type { Check } from '../write/object-turn.ts';
 import { checkKey } from './address.ts';
 import { record, type S3Ask, type S3Context } from './ask.ts';
 import { xmlAnswer } from './bucket.ts';
-import { allow, findBucket, openBucket, placeIn } from './bucket-access.ts';
+import { checkOwner, findBucket, openBucket, placeIn } from './bucket-access.ts';
+import { stating } from './caller.ts';
 import {
+  conditionHeaders,
   type DeleteConditions,
   deleteCheck,
   markerFailed,
@@ -21,17 +23,13 @@ import {
   readConditions,
 } from './delete-conditions.ts';
 import type { Bucket } from './found-bucket.ts';
+import { bypass, isAsked } from './inputs.ts';
 import { deletesInFlightMax, deletesMax } from './limits.ts';
+import { checkPermissions } from './permissions.ts';
 import { s3CodeOf, s3Codes, s3Error } from './s3-error.ts';
 import { parseVersionId, versionAsked } from './version.ts';
 import { element, optional, root, type Xml } from './xml.ts';
 import { childrenOf, readXml, textOf, wantedText } from './xml-reader.ts';
-
-const action = (versionId: string | undefined) =>
-  ({
-    name: versionId === undefined ? 's3:DeleteObject' : 's3:DeleteObjectVersion',
-    use: 'writeObject',
-  }) as const;
 
 interface Deleted {
   /** That was named, or of the marker that was made. */
@@ -42,7 +40,7 @@ interface Deleted {
 
 /**
  * A deletion with conditions: of the object as it is shown, decided where all its changes are, or of a version, which never
- * changes. Who compares must be allowed to look. Throws NotImplemented, AccessDenied, NoSuchKey, PreconditionFailed.
+ * changes. Throws NotImplemented, AccessDenied, NoSuchKey, PreconditionFailed.
  */
 const deleteIf = async (
   context: S3Context,
@@ -54,8 +52,6 @@ const deleteIf = async (
   const { objects, containers, runtime } = context;
   const { archive, versions } = bucket.row;
   if (archive) throw s3Error('NotImplemented', undefined, { fields: { Header: 'If-Match' } });
-  if (conditions.match?.trim() !== '*')
-    await allow(context, ask, { name: 's3:GetObject', use: 'readObject' }, bucket, key, versionId);
   const holds = deleteCheck(conditions, key);
   const check: Check = (current) =>
     holds(current && isExpired(current, earliestMs(runtime.clock)) ? undefined : current);
@@ -104,22 +100,15 @@ const deleteKey = async (
   return { versionId, isMarker: false };
 };
 
-/** `x-amz-bypass-governance-retention`. Throws AccessDenied when the caller may not. */
-const bypassAsked = async (context: S3Context, ask: S3Ask): Promise<boolean> => {
-  if (ask.headers['x-amz-bypass-governance-retention']?.toLowerCase() !== 'true') return false;
-  await openBucket(context, ask, { name: 's3:BypassGovernanceRetention', use: 'writeContainer' });
-  return true;
-};
-
 export const deleteObject = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
   const versionId = versionAsked(ask);
-  const bucket = await openBucket(context, ask, action(versionId));
+  const bucket = await openBucket(context, ask);
   const deleted = await deleteKey(
     context,
     ask,
     bucket,
     { key: ask.key, versionId, conditions: readConditions(ask.headers) },
-    await bypassAsked(context, ask),
+    isAsked(bypass, ask.headers[bypass]),
   );
   record(context, ask, 'object.delete', versionId === undefined ? undefined : { versionId });
   return {
@@ -155,7 +144,8 @@ export const deleteObjects = async (context: S3Context, ask: S3Ask): Promise<Api
   );
   if (wanted.length === 0 || wanted.length > deletesMax) throw s3Error('MalformedXML');
   const bucket = await findBucket(context, ask, ask.bucket);
-  const bypasses = await bypassAsked(context, ask);
+  checkOwner(ask, bucket);
+  const bypasses = isAsked(bypass, ask.headers[bypass]);
   const named = ({ key, versionId }: Wanted): (Xml | undefined)[] => [
     element('Key', key),
     optional('VersionId', versionId),
@@ -163,8 +153,9 @@ export const deleteObjects = async (context: S3Context, ask: S3Ask): Promise<Api
   const deleteOne = async (one: Wanted): Promise<Xml | undefined> => {
     try {
       const versionId = one.versionId === undefined ? undefined : parseVersionId(one.versionId);
-      await allow(context, ask, action(versionId), bucket, checkKey(one.key), versionId);
-      const deleted = await deleteKey(context, ask, bucket, { ...one, versionId }, bypasses);
+      const asked = stating(ask, conditionHeaders(one.conditions));
+      await checkPermissions(context, asked, { bucket, key: checkKey(one.key), versionId });
+      const deleted = await deleteKey(context, asked, bucket, { ...one, versionId }, bypasses);
       record(context, ask, 'object.delete', undefined, `${bucket.name}/${one.key}`);
       ask.trail.deleted.push({ key: one.key, versionId: one.versionId, status: 204 });
       if (isQuiet) return undefined;

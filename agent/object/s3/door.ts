@@ -3,7 +3,7 @@
  *
  *   Host and path -> bucket and key      address.ts
  *   signature     -> caller and body     sign-in.ts
- *   method, query -> call                operations.ts
+ *   method, query -> operation           routing.ts, operations.ts
  *
  * A form that is posted to no bucket is for the service of temporary keys (`sts/`).
  */
@@ -26,9 +26,10 @@ import { findBucket } from './bucket-access.ts';
 import { callerOf } from './caller.ts';
 import { preflight, withCors } from './cors.ts';
 import { accessOfForm, type SignForm } from './form-sign-in.ts';
-import { callOf, subresourceOf } from './operations.ts';
+import { operations } from './operations.ts';
 import { openRefusals } from './refusals.ts';
 import { openRequestLog } from './request-log.ts';
+import { operationOf, subresourceOf } from './routing.ts';
 import { s3Error, s3Errors, unreadableAnswer } from './s3-error.ts';
 import { accessOf } from './sign/claim.ts';
 import { rawAsk } from './sign/raw-ask.ts';
@@ -60,13 +61,14 @@ const wayOut = [
   'policy',
   'publicAccessBlock',
 ];
-const addsRecords = ({ method, query }: S3Ask): boolean =>
+const addsRecords = ({ method, query }: Pick<S3Ask, 'method' | 'query'>): boolean =>
   (method === 'PUT' || method === 'POST') && !wayOut.includes(subresourceOf(query));
 
-const serve = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
-  if (addsRecords(ask)) requireRecordRoom(context.members);
+const serve = async (context: S3Context, signed: Omit<S3Ask, 'operation' | 'caller'>): Promise<ApiAnswer> => {
+  if (addsRecords(signed)) requireRecordRoom(context.members);
+  const ask = Object.assign(signed, { operation: operationOf(signed) });
   try {
-    return await callOf(ask)(context, ask);
+    return await ask.operation.serve(context, Object.assign(ask, { caller: callerOf(ask) }));
   } catch (cause) {
     // Elsewhere that is 401 and asks for a token; S3 knows only 403.
     if (hasCode(cause, 'NOT_AUTHENTICATED')) throw s3Error('AccessDenied', undefined, { cause });
@@ -84,12 +86,22 @@ const nobody = {
   md5: undefined,
   checksum: undefined,
   isVirtualHost: true,
+  operation: operations.GetObject,
 } as const;
 
 /** What is known of a request before its sender is. */
 type Asked = Pick<
   S3Ask,
-  'requestId' | 'method' | 'path' | 'query' | 'origin' | 'isSecure' | 'signal' | 'remoteAddress' | 'trail'
+  | 'requestId'
+  | 'method'
+  | 'path'
+  | 'query'
+  | 'origin'
+  | 'isSecure'
+  | 'tlsVersion'
+  | 'signal'
+  | 'remoteAddress'
+  | 'trail'
 >;
 
 /** How callers prove who they are, and where it is written down what they did. */
@@ -151,7 +163,7 @@ export const openS3 = (
         if (signed.principal && raw.headers.authorization) trail.share.countCaller(signed.principal);
         await trail.share.waitForTurn();
         const ask = { isVirtualHost: hostBucket !== '', ...signed, ...address, ...asked };
-        const work = (): Promise<ApiAnswer> => serve(context, Object.assign(ask, { caller: callerOf(ask) }));
+        const work = (): Promise<ApiAnswer> => serve(context, ask);
         return settings.frontend && isWrite(method) ? throughGate(settings.frontend, false, work) : work();
       },
     );
@@ -172,8 +184,19 @@ export const openS3 = (
     const site = hostBucketOf(host, siteDomains);
     const address = addressOf(path, site || hostBucket);
     const trail = newTrail(exchange.share);
-    const { address: remoteAddress, isSecure } = exchange.arrival;
-    const asked = { requestId, method, path, query, origin, isSecure, signal, remoteAddress, trail };
+    const { address: remoteAddress, isSecure, tlsVersion } = exchange.arrival;
+    const asked = {
+      requestId,
+      method,
+      path,
+      query,
+      origin,
+      isSecure,
+      tlsVersion,
+      signal,
+      remoteAddress,
+      trail,
+    };
     const log = openRequestLog(accessLog, parts.runtime.clock, {
       exchange,
       address,

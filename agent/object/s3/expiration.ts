@@ -1,7 +1,7 @@
 /** `x-amz-expiration`: when a rule of the bucket's lifecycle takes an object away, and which. */
-import { expiryOf, type Subject } from '../model/lifecycle.ts';
+import { abortOf, expiryOf, type Subject } from '../model/lifecycle.ts';
 import type { ObjectRow } from '../object-row.ts';
-import { type ContainerRow, lifecycleGroup } from '../records.ts';
+import { type ContainerRow, lifecycleGroup, type MultipartRow } from '../records.ts';
 import { httpDate } from '../time.ts';
 import type { S3Context } from './ask.ts';
 
@@ -20,4 +20,17 @@ export const expirationHeader = async (
   return {
     'x-amz-expiration': `expiry-date="${httpDate(atMs)}", rule-id="${encodeURIComponent(rule)}"`,
   };
+};
+
+/** The same of an unfinished upload. */
+export const abortHeaders = async (
+  { records }: Pick<S3Context, 'records'>,
+  { id }: ContainerRow,
+  upload: MultipartRow,
+): Promise<Record<string, string>> => {
+  const { rules = [] } = (await records.lifecycles.get(lifecycleGroup, id)) ?? {};
+  const due = abortOf(rules, upload);
+  return due
+    ? { 'x-amz-abort-date': httpDate(due.atMs), 'x-amz-abort-rule-id': encodeURIComponent(due.id) }
+    : {};
 };

@@ -22,9 +22,10 @@ import type { Headers } from './sign/headers.ts';
 import { kindOfValue } from './sign/joined-checksum.ts';
 import { storageClassHeader } from './storage-class.ts';
 import { parseTaggingHeader } from './tags.ts';
+import { element, type Xml } from './xml.ts';
 
 const metadataPrefix = 'x-amz-meta-';
-const redirectHeader = 'x-amz-website-redirect-location';
+export const redirectHeader = 'x-amz-website-redirect-location';
 const typeDefault = 'binary/octet-stream';
 
 /** Throws MetadataTooLarge. */
@@ -84,10 +85,10 @@ export const factsOfCopy = (headers: Headers, source: ObjectRow): NewFacts => {
   if (!isDirective(directive)) throw s3Error('InvalidArgument', 'Unknown metadata directive.');
   if (directive === 'REPLACE') return { ...factsOfPut(headers), ...tags };
   const { contentType, metadata, metadataIsText } = source;
-  const { [manifestHeader]: _swift, ...kept } = source.kept;
+  const { [manifestHeader]: _swift, [redirectHeader]: _own, ...kept } = source.kept;
   return {
     contentType,
-    kept,
+    kept: { ...kept, ...redirectOf(headers) },
     metadata,
     ...(metadataIsText && { metadataIsText }),
     deleteAtSeconds: null,
@@ -120,7 +121,22 @@ export const checksumHeaders = ({ checksum }: Pick<ObjectRow, 'checksum'>): Reco
       }
     : {};
 
-/** All that GET, HEAD and 304 tell, but for the length. */
+/** As the result of a copy or a completion tells it. */
+export const checksumXml = ({ checksum }: Pick<ObjectRow, 'checksum'>): Xml[] =>
+  checksum
+    ? [
+        element(`Checksum${checksum.name}`, checksum.value),
+        element('ChecksumType', kindOfValue(checksum.value)),
+      ]
+    : [];
+
+/** As listings tell it. */
+export const checksumKindXml = ({ checksum }: Pick<ObjectRow, 'checksum'>): Xml[] =>
+  checksum
+    ? [element('ChecksumAlgorithm', checksum.name), element('ChecksumType', kindOfValue(checksum.value))]
+    : [];
+
+/** All that GET, HEAD and 304 tell, but for the length and what needs a permission of its own. */
 export const objectHeaders = (
   row: ObjectRow,
   thing: Pick<Readable, 'etag' | 'changedAtMs'>,
@@ -129,9 +145,6 @@ export const objectHeaders = (
   ETag: quoted(thing.etag),
   'Last-Modified': httpDate(thing.changedAtMs),
   'Accept-Ranges': 'bytes',
-  ...(row.tags && Object.keys(row.tags).length > 0
-    ? { 'x-amz-tagging-count': String(Object.keys(row.tags).length) }
-    : {}),
   ...storageClassHeader(row),
   ...keptHeaderValues(row.kept),
   ...Object.fromEntries(

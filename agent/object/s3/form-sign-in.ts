@@ -8,9 +8,11 @@
 import { hmacSha256Hex } from '../../base/hmac.ts';
 import { signingKey } from '../../base/signing-key.ts';
 import type { Principal } from '../../http/port.ts';
+import type { Signature } from '../bucket-policy/facts.ts';
 import { s3Error } from './s3-error.ts';
 import { signV2 } from './sign/signature-v2.ts';
 import { sameText } from './sign/signature-v4.ts';
+import { parseSignedTime } from './sign/signed-time.ts';
 import type { SignInParts } from './sign-in.ts';
 
 /** By lower-case name. */
@@ -57,6 +59,14 @@ const claimOf = (fields: FormFields): FormClaim => {
 /** The key that it names, right or wrong. */
 export const accessOfForm = (fields: FormFields): string | undefined =>
   fields.get('awsaccesskeyid') ?? fields.get('x-amz-credential')?.split('/')[0];
+
+/** Of a form that was signed in. Its policy must name `x-amz-date`, so that is signed too. */
+export const signatureOfForm = (fields: FormFields): Signature | undefined => {
+  if (!fields.has('policy')) return undefined;
+  if (fields.has('awsaccesskeyid')) return { place: 'form', version: 2 };
+  // A time that cannot be read must not pass for a recent one.
+  return { place: 'form', version: 4, atMs: parseSignedTime(fields.get('x-amz-date') ?? '') ?? 0 };
+};
 
 export const openSignForm =
   ({ holderOf }: Pick<SignInParts, 'holderOf'>): SignForm =>

@@ -35,7 +35,8 @@ const parseFilter = (rule: XmlNode): LifecycleFilter => {
   const filter = childOf(rule, 'Filter');
   if (!filter) return { prefix: childOf(rule, 'Prefix')?.text ?? malformed() };
   const node = childOf(filter, 'And') ?? filter;
-  if (node === filter && filter.children.length > 1) return malformed();
+  // A rule that lost one of them would remove more than was meant.
+  if (filter.children.length > 1 || childOf(rule, 'Prefix')?.text) return malformed();
   const prefix = childOf(node, 'Prefix')?.text;
   const tags = tagsOf(node);
   const above = numberOf(node, 'ObjectSizeGreaterThan', 0);

@@ -8,7 +8,7 @@ import type { ContainerRow } from '../records.ts';
 import type { S3Ask, S3Context } from './ask.ts';
 import { ownerXml, timeText, xmlAnswer } from './bucket.ts';
 import { openBucket } from './bucket-access.ts';
-import { etagOf } from './facts.ts';
+import { checksumKindXml, etagOf } from './facts.ts';
 import { keysMax } from './limits.ts';
 import { ownerOf } from './object-owner.ts';
 import { s3Error } from './s3-error.ts';
@@ -114,7 +114,7 @@ const contentsXml = (
       element('Key', write(name)),
       element('LastModified', timeText(row.changedAtMs)),
       element('ETag', etagOf(row)),
-      ...(row.checksum ? [element('ChecksumAlgorithm', row.checksum.name)] : []),
+      ...checksumKindXml(row),
       element('Size', row.large?.bytes ?? row.link?.fixed?.bytes ?? row.bytes),
       ownerXmlOf(row),
       element('StorageClass', storageClassOf(row)),
@@ -123,11 +123,9 @@ const contentsXml = (
   ...folders.map((folder) => element('CommonPrefixes', [element('Prefix', write(folder))])),
 ];
 
-const listAction = { name: 's3:ListBucket', use: 'readContainer' } as const;
-
 export const listObjects = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
   const { query } = ask;
-  const { project, row, name } = await openBucket(context, ask, listAction);
+  const { project, row, name } = await openBucket(context, ask);
   const write = nameWriter(query);
   const max = countAsked(query, 'max-keys', keysMax);
   const [prefix, delimiter, marker] = ['prefix', 'delimiter', 'marker'].map(
@@ -151,7 +149,7 @@ export const listObjects = async (context: S3Context, ask: S3Ask): Promise<ApiAn
 
 export const listObjectsV2 = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
   const { query } = ask;
-  const { project, row, name } = await openBucket(context, ask, listAction);
+  const { project, row, name } = await openBucket(context, ask);
   const write = nameWriter(query);
   const max = countAsked(query, 'max-keys', keysMax);
   const [prefix, delimiter, startAfter] = ['prefix', 'delimiter', 'start-after'].map(

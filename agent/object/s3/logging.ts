@@ -1,6 +1,5 @@
 /** Whether requests to a bucket are logged, and where. What writes the log is `../access-log/`. */
 import type { ApiAnswer } from '../../http/port.ts';
-import { isOwner } from '../access/access.ts';
 import { mayDeliver } from '../access-log/may-deliver.ts';
 import type { AccessLogging } from '../model/bucket-settings.ts';
 import { dayOf, logName } from '../model/log-name.ts';
@@ -15,7 +14,7 @@ import { s3Error } from './s3-error.ts';
 import { readXml } from './xml-reader.ts';
 
 export const getLogging = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
-  const { row } = await openBucket(context, ask, { name: 's3:GetBucketLogging', use: 'readContainer' });
+  const { row } = await openBucket(context, ask);
   return xmlAnswer(loggingText(row.bucket?.logging));
 };
 
@@ -43,11 +42,9 @@ const checkTarget = async (
   await checkGrantees(context, grants);
 };
 
-/** The owner's alone, as at Amazon: it says where what others do is written down. */
 export const putLogging = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
   const logging = parseLogging(await readXml(ask, 'BucketLoggingStatus'));
-  const bucket = await openBucket(context, ask, { name: 's3:PutBucketLogging', use: 'writeContainer' });
-  if (!isOwner(ask.principal, bucket.project)) throw s3Error('AccessDenied');
+  const bucket = await openBucket(context, ask);
   if (logging) await checkTarget(context, bucket, logging);
   await changeSettings(context, bucket, () => ({ logging }));
   record(context, ask, 'container.logging', { target: logging?.bucket });

@@ -9,10 +9,7 @@ import { notificationText, parseNotifications } from './notification-words.ts';
 import { readXml } from './xml-reader.ts';
 
 export const getNotifications = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
-  const { row } = await openBucket(context, ask, {
-    name: 's3:GetBucketNotification',
-    use: 'readContainer',
-  });
+  const { row } = await openBucket(context, ask);
   return xmlAnswer(notificationText(row.bucket?.events ?? []));
 };
 
@@ -20,7 +17,7 @@ export const getNotifications = async (context: S3Context, ask: S3Ask): Promise<
 export const putNotifications = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
   const { records, runtime, delivery } = context;
   const rules = parseNotifications(await readXml(ask, 'NotificationConfiguration'), delivery.hasHook);
-  const bucket = await openBucket(context, ask, { name: 's3:PutBucketNotification', use: 'writeContainer' });
+  const bucket = await openBucket(context, ask);
   const named = { id: bucket.row.id, project: bucket.project, container: bucket.name };
   await makeQueues(records.eventQueues, named, rules);
   let was: readonly EventRule[] = [];

@@ -1,40 +1,37 @@
 /** Object lock: of a bucket its default, of a version its retention and its legal hold. */
+
 import type { ApiAnswer } from '../../http/port.ts';
 import type { Lock } from '../model/lock.ts';
 import { record, type S3Ask, type S3Context } from './ask.ts';
 import { xmlAnswer } from './bucket.ts';
 import { changeSettings, openBucket, placeIn } from './bucket-access.ts';
+import { stating } from './caller.ts';
 import { changeObject } from './change-object.ts';
 import { versionHeader } from './facts.ts';
+import { bypass, isAsked } from './inputs.ts';
 import {
   configurationText,
   holdText,
+  lockHeaders,
   parseConfiguration,
   parseHoldXml,
   parseRetention,
   retentionText,
   wantLocks,
 } from './lock-words.ts';
-import { openObject } from './object.ts';
+import { openRow } from './open-object.ts';
 import { s3Error } from './s3-error.ts';
-import { versionAsked } from './version.ts';
 import { readXml } from './xml-reader.ts';
 
 export const getLockConfiguration = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
-  const { row } = await openBucket(context, ask, {
-    name: 's3:GetBucketObjectLockConfiguration',
-    use: 'readContainer',
-  });
+  const { row } = await openBucket(context, ask);
   if (!row.bucket?.lock) throw s3Error('ObjectLockConfigurationNotFoundError');
   return xmlAnswer(configurationText(row.bucket.lock.retention));
 };
 
 export const putLockConfiguration = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
   const lock = parseConfiguration(await readXml(ask, 'ObjectLockConfiguration'));
-  const bucket = await openBucket(context, ask, {
-    name: 's3:PutBucketObjectLockConfiguration',
-    use: 'writeContainer',
-  });
+  const bucket = await openBucket(context, ask);
   if (bucket.row.versions !== 'enabled')
     throw s3Error(
       'InvalidBucketState',
@@ -46,25 +43,20 @@ export const putLockConfiguration = async (context: S3Context, ask: S3Ask): Prom
 };
 
 /** The lock of the version that is named. Throws InvalidRequest where the bucket has none. */
-const lockNamed = async (context: S3Context, ask: S3Ask, name: `s3:${string}`): Promise<Lock> => {
-  const { bucket, row } = await openObject(
-    context,
-    ask,
-    { name, use: 'readObject' },
-    { bucket: ask.bucket, key: ask.key, versionId: versionAsked(ask) },
-  );
+const lockNamed = async (context: S3Context, ask: S3Ask): Promise<Lock> => {
+  const { bucket, row } = await openRow(context, ask);
   wantLocks(bucket.row);
   return (await context.objects.lockOf(placeIn(bucket, ask.key), row)) ?? {};
 };
 
 export const getRetention = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
-  const { retention } = await lockNamed(context, ask, 's3:GetObjectRetention');
+  const { retention } = await lockNamed(context, ask);
   if (!retention) throw s3Error('NoSuchObjectLockConfiguration');
   return xmlAnswer(retentionText(retention));
 };
 
 export const getHold = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
-  const { hold } = await lockNamed(context, ask, 's3:GetObjectLegalHold');
+  const { hold } = await lockNamed(context, ask);
   if (hold === undefined) throw s3Error('NoSuchObjectLockConfiguration');
   return xmlAnswer(holdText(hold));
 };
@@ -72,15 +64,16 @@ export const getHold = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer
 const setLock = async (
   context: S3Context,
   ask: S3Ask,
-  name: `s3:${string}`,
+  call: string,
+  asked: Lock,
   change: (old: Lock, nowMs: number) => Lock,
 ): Promise<ApiAnswer> => {
-  const bucket = await openBucket(context, ask, { name, use: 'writeObject' });
+  const bucket = await openBucket(context, stating(ask, lockHeaders(asked)));
   wantLocks(bucket.row);
   const row = await changeObject(ask, bucket, (place, meant) =>
     context.objects.changeLock(place, meant, change),
   );
-  record(context, ask, 'object.lock', { call: name.slice('s3:'.length) });
+  record(context, ask, 'object.lock', { call });
   return { headers: versionHeader(bucket.row, row) };
 };
 
@@ -90,10 +83,8 @@ const setLock = async (
  */
 export const putRetention = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
   const wanted = parseRetention(await readXml(ask, 'Retention'), context.runtime.clock.wallMs());
-  const bypasses = ask.headers['x-amz-bypass-governance-retention']?.toLowerCase() === 'true';
-  if (bypasses)
-    await openBucket(context, ask, { name: 's3:BypassGovernanceRetention', use: 'writeContainer' });
-  return setLock(context, ask, 's3:PutObjectRetention', (old, nowMs) => {
+  const bypasses = isAsked(bypass, ask.headers[bypass]);
+  return setLock(context, ask, 'PutObjectRetention', { retention: wanted }, (old, nowMs) => {
     const standing = old.retention && old.retention.untilMs > nowMs ? old.retention : undefined;
     const isLoosened =
       standing !== undefined &&
@@ -106,5 +97,5 @@ export const putRetention = async (context: S3Context, ask: S3Ask): Promise<ApiA
 
 export const putHold = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
   const hold = parseHoldXml(await readXml(ask, 'LegalHold'));
-  return setLock(context, ask, 's3:PutObjectLegalHold', (old) => ({ ...old, hold }));
+  return setLock(context, ask, 'PutObjectLegalHold', { hold }, (old) => ({ ...old, hold }));
 };

@@ -6,8 +6,14 @@ import type { MultipartRow, PartRow } from '../records.ts';
 import { s3Error } from './s3-error.ts';
 import { checksumHeader, checksumNames } from './sign/checksum.ts';
 import type { Headers } from './sign/headers.ts';
-import { joinChecksums, parseChecksumName } from './sign/joined-checksum.ts';
-import { childOf, childrenOf, textOf, wantedText, type XmlNode } from './xml-reader.ts';
+import {
+  type ChecksumKind,
+  checksumKind,
+  joinChecksums,
+  kindOfValue,
+  parseChecksumName,
+} from './sign/joined-checksum.ts';
+import { childrenOf, textOf, wantedText, type XmlNode } from './xml-reader.ts';
 
 export interface WantedPart {
   readonly number: number;
@@ -29,7 +35,7 @@ export const parsePartNumber = (text: string | null | undefined): number => {
 /** `CompleteMultipartUpload`. Throws MalformedXML, InvalidArgument, InvalidPartOrder. */
 export const parseWantedParts = (node: XmlNode): readonly WantedPart[] => {
   const wanted = childrenOf(node, 'Part').map((part): WantedPart => {
-    const name = checksumNames.find((candidate) => childOf(part, `Checksum${candidate}`));
+    const name = checksumNames.find((candidate) => textOf(part, `Checksum${candidate}`));
     return {
       number: parsePartNumber(textOf(part, 'PartNumber')),
       etag: wantedText(part, 'ETag').trim().replaceAll('"', ''),
@@ -52,7 +58,7 @@ export const chooseParts = (
   return wanted.map(({ number, etag, checksum }, at) => {
     const part = byName.get(`${number} ${etag}`);
     const isOther =
-      checksum && part?.checksum?.name === checksum.name && part.checksum.value !== checksum.value;
+      checksum && (part?.checksum?.name !== checksum.name || part.checksum.value !== checksum.value);
     if (!part || isOther)
       throw s3Error('InvalidPart', undefined, {
         fields: { UploadId: uploadId, PartNumber: String(number), ETag: etag },
@@ -69,6 +75,9 @@ export const chooseParts = (
   });
 };
 
+export const uploadKind = ({ isWhole }: { readonly isWhole: boolean }): ChecksumKind =>
+  isWhole ? 'FULL_OBJECT' : 'COMPOSITE';
+
 /** S3's ETag of an object in parts: no MD5 of its bytes. */
 export const joinedEtag = (parts: readonly Pick<PartRow, 'md5'>[]): string => {
   const hash = createHash('md5');
@@ -76,20 +85,28 @@ export const joinedEtag = (parts: readonly Pick<PartRow, 'md5'>[]): string => {
   return `${hash.digest('hex')}-${parts.length}`;
 };
 
-/** From those of the parts, where all have one; what the client says of the whole is held to it. Throws BadDigest. */
+/**
+ * From those of the parts, where all have one. What the client says of the whole is held to it, also if the upload began
+ * without an algorithm. Throws BadDigest, and InvalidRequest if there is nothing to compare it with.
+ */
 export const joinedChecksum = (
   asked: MultipartRow['checksum'],
   parts: readonly Pick<PartRow, 'checksum' | 'bytes'>[],
   headers: Headers,
 ): Checksum | undefined => {
-  if (!asked) return undefined;
-  const name = parseChecksumName(asked.name);
+  const given = checksumNames.filter((one) => headers[checksumHeader(one)] !== undefined);
+  const name = asked ? parseChecksumName(asked.name) : given[0];
+  if (!name) return undefined;
   const values = parts.flatMap(({ checksum, bytes }) =>
     checksum?.name === name ? [{ value: checksum.value, bytes }] : [],
   );
+  const lacking = given.find((one) => one !== name || values.length < parts.length);
+  if (lacking) throw s3Error('InvalidRequest', `The parts of this upload have no ${lacking} checksum.`);
   if (values.length < parts.length) return undefined;
-  const value = joinChecksums(name, asked.isWhole ? 'FULL_OBJECT' : 'COMPOSITE', values);
   const said = headers[checksumHeader(name)];
+  const kindSaid = name.startsWith('CRC') ? kindOfValue(said ?? '') : undefined;
+  const kind = asked ? uploadKind(asked) : checksumKind(name, headers['x-amz-checksum-type'] ?? kindSaid);
+  const value = joinChecksums(name, kind, values);
   if (said !== undefined && said.replace(/-\d+$/, '') !== value.replace(/-\d+$/, ''))
     throw s3Error('BadDigest', `The ${name} you specified did not match the calculated checksum.`);
   return { name, value };

@@ -5,12 +5,14 @@ import { type MultipartRow, type PartRow, partPrefix } from '../records.ts';
 import type { S3Ask, S3Context } from './ask.ts';
 import { ownerXml, timeText, xmlAnswer } from './bucket.ts';
 import { openBucket, placeIn } from './bucket-access.ts';
+import { abortHeaders } from './expiration.ts';
 import { quoted } from './facts.ts';
 import { keysMax } from './limits.ts';
 import { countAsked, nameWriter } from './listing.ts';
-import { orNoUpload, uploadIdOf } from './multipart.ts';
 import { ownerOf } from './object-owner.ts';
+import { uploadKind } from './part-list.ts';
 import { storageClassOf } from './storage-class.ts';
+import { checkUploadKey, orNoUpload, uploadIdOf } from './upload.ts';
 import { element, optional, root, type Xml } from './xml.ts';
 
 const initiatorXml = (initiator: MultipartRow['initiator']): Xml | undefined =>
@@ -28,14 +30,11 @@ async function* newestParts(parts: AsyncIterable<PartRow>): AsyncGenerator<PartR
 
 export const listParts = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
   const { query } = ask;
-  const bucket = await openBucket(context, ask, {
-    name: 's3:ListMultipartUploadParts',
-    use: 'readContainer',
-  });
+  const bucket = await openBucket(context, ask);
   const uploadId = uploadIdOf(ask);
-  const { upload, initiator, checksum, storageClass, facts } = await context.multiparts
-    .get(placeIn(bucket, ask.key), uploadId)
-    .catch(orNoUpload(uploadId));
+  const found = await context.multiparts.get(placeIn(bucket, ask.key), uploadId).catch(orNoUpload(uploadId));
+  checkUploadKey(context, ask, found.seal);
+  const { upload, initiator, checksum, storageClass, facts } = found;
   const max = countAsked(query, 'max-parts', keysMax);
   const marker = countAsked(query, 'part-number-marker', Number.MAX_SAFE_INTEGER) % Number.MAX_SAFE_INTEGER;
   const write = nameWriter(query);
@@ -60,6 +59,7 @@ export const listParts = async (context: S3Context, ask: S3Ask): Promise<ApiAnsw
       element('MaxParts', max),
       optional('EncodingType', query.get('encoding-type') || undefined),
       optional('ChecksumAlgorithm', checksum?.name),
+      optional('ChecksumType', checksum && uploadKind(checksum)),
       element('IsTruncated', isTruncated),
       ...parts.map((part) =>
         element('Part', [
@@ -71,15 +71,13 @@ export const listParts = async (context: S3Context, ask: S3Ask): Promise<ApiAnsw
         ]),
       ),
     ]),
+    await abortHeaders(context, bucket.row, found),
   );
 };
 
 export const listUploads = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
   const { query } = ask;
-  const bucket = await openBucket(context, ask, {
-    name: 's3:ListBucketMultipartUploads',
-    use: 'readContainer',
-  });
+  const bucket = await openBucket(context, ask);
   const write = nameWriter(query);
   const max = countAsked(query, 'max-uploads', keysMax);
   const given = (name: string): string => query.get(name) ?? '';
@@ -132,6 +130,7 @@ export const listUploads = async (context: S3Context, ask: S3Ask): Promise<ApiAn
           element('StorageClass', storageClassOf(upload)),
           element('Initiated', timeText(upload.startedAtMs)),
           optional('ChecksumAlgorithm', upload.checksum?.name),
+          optional('ChecksumType', upload.checksum && uploadKind(upload.checksum)),
         ]),
       ),
       ...folders.map((folder) => element('CommonPrefixes', [element('Prefix', write(folder))])),

@@ -2,35 +2,41 @@
  * POST of a form to a bucket: a page whose owner signed a policy stores a file from a browser. The fields come first,
  * `file` is the last that counts.
  */
+
 import { hasCode } from '../../../proto/error.ts';
 import type { ApiAnswer } from '../../http/port.ts';
 import { type FormPart, formParts } from '../body/form.ts';
-import { requestTagFacts } from '../bucket-policy/facts.ts';
 import { objectBytesMax } from '../limits.ts';
 import type { Metadata } from '../metadata.ts';
 import { storeInto } from '../use-case/store-object.ts';
 import { checkKey } from './address.ts';
 import { record, type S3Ask, type S3Context } from './ask.ts';
 import { openTarget } from './bucket-access.ts';
-import { callerOf, knowing } from './caller.ts';
+import { callerOf } from './caller.ts';
 import { checksumHeaders, etagOf, factsOfPut, newVersionHeader } from './facts.ts';
 import { checkFormPolicy, type LengthRange } from './form-policy.ts';
+import { signatureOfForm } from './form-sign-in.ts';
+import { checkHeaders } from './inputs.ts';
 import { formFieldBytesMax, formFieldsMax } from './limits.ts';
+import { lockAsked } from './lock-words.ts';
 import { ownerFacts } from './object-owner.ts';
+import { orBadDigest } from './put.ts';
 import { s3Error } from './s3-error.ts';
+import { md5Of } from './sign/headers.ts';
+import { summed } from './sign/joined-checksum.ts';
 import { checkedBody } from './sign/payload.ts';
 import { sealAsked, sealHeaders } from './sse.ts';
 import { storageClassAsked } from './storage-class.ts';
-import { parseTagging } from './tags.ts';
+import { parseTagging, taggingHeader } from './tags.ts';
 import { orNoBucket } from './write-checks.ts';
 import { element, xmlDocument, xmlType } from './xml.ts';
 import { parseXml } from './xml-reader.ts';
 
-/** Fields that an object keeps, or that say something about the answer; other `x-amz-` ones are not served here. */
-const isServed = (name: string): boolean =>
+/** Of the `x-amz-` fields, those that the operation declares and those that sign it. */
+const isServed = ({ operation }: S3Ask, name: string): boolean =>
   !name.startsWith('x-amz-') ||
-  /^x-amz-(meta-.*|algorithm|credential|date|signature|security-token|storage-class|grant-.*)$/.test(name) ||
-  /^x-amz-(checksum-.*|server-side-encryption.*)$/.test(name);
+  operation.inputs.has(name) ||
+  /^x-amz-(meta-.*|algorithm|credential|date|signature|security-token)$/.test(name);
 
 type File = Extract<FormPart, { kind: 'file' }>;
 
@@ -132,7 +138,7 @@ export const postObject = async (context: S3Context, ask: S3Ask): Promise<ApiAns
   });
   try {
     const { fields, file } = await openForm(parts);
-    const strange = [...fields.keys()].find((name) => !isServed(name));
+    const strange = [...fields.keys()].find((name) => !isServed(ask, name));
     if (strange !== undefined) throw s3Error('NotImplemented', undefined, { fields: { Field: strange } });
     const given = fields.get('key');
     if (!given) throw lost("Bucket POST must contain a field named 'key'.");
@@ -152,19 +158,30 @@ export const postObject = async (context: S3Context, ask: S3Ask): Promise<ApiAns
       ]),
     );
     const tags = tagsOfForm(fields);
-    const caller = callerOf({ ...ask, principal, headers: { ...ask.headers, ...headers } });
-    const asked: S3Ask = {
-      ...{ ...ask, key, headers, principal },
-      caller: tags ? knowing(caller, requestTagFacts(tags)) : caller,
+    checkHeaders(ask.operation, headers);
+    // Of the request's own headers only those count that say where it comes from.
+    const { referer, 'user-agent': agent } = ask.headers;
+    const form = {
+      ...ask,
+      key,
+      principal,
+      signature: signatureOfForm(fields),
+      headers: { ...headers, ...(referer && { referer }), ...(agent && { 'user-agent': agent }) },
+      stated: taggingHeader(tags),
     };
-    const target = await openTarget(context, asked, { name: 's3:PutObject', use: 'writeObject' });
+    const asked: S3Ask = { ...form, caller: callerOf(form) };
+    const target = await openTarget(context, asked);
+    const lock = lockAsked(asked, target.container, context.runtime.clock.wallMs());
+    const md5 = md5Of(headers);
     const { body, checksum } = checkedBody(
       within(file.body, range ?? { bytesMin: 0, bytesMax: objectBytesMax }),
       headers,
     );
+    const algorithm = checksum ? undefined : headers['x-amz-checksum-algorithm'];
     const row = await storeInto(context, target, {
-      source: body,
-      checksum: () => checksum,
+      ...(algorithm ? summed(body, algorithm) : { source: body, checksum: () => checksum }),
+      md5,
+      kind: lock && { lock },
       wish: sealAsked(headers),
       facts: {
         ...factsOfPut(headers),
@@ -175,7 +192,9 @@ export const postObject = async (context: S3Context, ask: S3Ask): Promise<ApiAns
       storageClass: storageClassAsked(context, headers),
       signal: ask.signal,
       how: 'ObjectCreated:Post',
-    }).catch(orNoBucket(ask.bucket));
+    })
+      .catch(orBadDigest({ md5 }))
+      .catch(orNoBucket(ask.bucket));
     record(context, asked, 'object.put', { bytes: row.bytes, by: 'form' });
     return answerTo(ask, fields, key, {
       ETag: etagOf(row),

@@ -24,8 +24,7 @@ const flag = (node: XmlNode, name: string): boolean => {
 };
 
 export const getPublicAccess = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
-  const action = { name: 's3:GetBucketPublicAccessBlock', use: 'readAccount' } as const;
-  const { row } = await openBucket(context, ask, action);
+  const { row } = await openBucket(context, ask);
   const settings = row.bucket?.publicAccess;
   if (!settings) throw s3Error('NoSuchPublicAccessBlockConfiguration');
   return xmlAnswer(
@@ -37,8 +36,7 @@ export const getPublicAccess = async (context: S3Context, ask: S3Ask): Promise<A
 };
 
 export const putPublicAccess = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
-  const action = { name: 's3:PutBucketPublicAccessBlock', use: 'writeContainer' } as const;
-  const bucket = await openBucket(context, ask, action);
+  const bucket = await openBucket(context, ask);
   const node = await readXml(ask, 'PublicAccessBlockConfiguration');
   const publicAccess: PublicAccess = {
     blockAcls: flag(node, 'BlockPublicAcls'),
@@ -52,16 +50,14 @@ export const putPublicAccess = async (context: S3Context, ask: S3Ask): Promise<A
 };
 
 export const deletePublicAccess = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
-  const action = { name: 's3:PutBucketPublicAccessBlock', use: 'writeContainer' } as const;
-  const bucket = await openBucket(context, ask, action);
+  const bucket = await openBucket(context, ask);
   await changeSettings(context, bucket, () => ({ publicAccess: undefined }));
   record(context, ask, 'container.public-access');
   return { status: 204 };
 };
 
 export const getOwnership = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
-  const action = { name: 's3:GetBucketOwnershipControls', use: 'readAccount' } as const;
-  const { name, row } = await openBucket(context, ask, action);
+  const { name, row } = await openBucket(context, ask);
   const ownership = row.bucket?.ownership;
   if (!ownership)
     throw s3Error('OwnershipControlsNotFoundError', undefined, { fields: { BucketName: name } });
@@ -69,8 +65,7 @@ export const getOwnership = async (context: S3Context, ask: S3Ask): Promise<ApiA
 };
 
 export const putOwnership = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
-  const action = { name: 's3:PutBucketOwnershipControls', use: 'writeContainer' } as const;
-  const bucket = await openBucket(context, ask, action);
+  const bucket = await openBucket(context, ask);
   const rule = childOf(await readXml(ask, 'OwnershipControls'), 'Rule');
   const asked = rule && textOf(rule, 'ObjectOwnership');
   const ownership = ownerships.find((one) => one === asked);
@@ -84,8 +79,7 @@ export const putOwnership = async (context: S3Context, ask: S3Ask): Promise<ApiA
 };
 
 export const deleteOwnership = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
-  const action = { name: 's3:PutBucketOwnershipControls', use: 'writeContainer' } as const;
-  const bucket = await openBucket(context, ask, action);
+  const bucket = await openBucket(context, ask);
   await changeSettings(context, bucket, () => ({ ownership: undefined }));
   record(context, ask, 'container.ownership');
   return { status: 204 };

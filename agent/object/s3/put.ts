@@ -7,7 +7,6 @@ import type { ObjectRow } from '../object-row.ts';
 import { storeInto } from '../use-case/store-object.ts';
 import { record, type S3Ask, type S3Context } from './ask.ts';
 import { openTarget } from './bucket-access.ts';
-import { copyObject } from './copy.ts';
 import { expirationHeader } from './expiration.ts';
 import { checksumHeaders, etagOf, factsOfPut, newVersionHeader } from './facts.ts';
 import { lockAsked } from './lock-words.ts';
@@ -37,8 +36,7 @@ export const orBadDigest =
   };
 
 export const putObject = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
-  if (ask.headers['x-amz-copy-source'] !== undefined) return copyObject(context, ask);
-  const target = await openTarget(context, ask, { name: 's3:PutObject', use: 'writeObject' }, ask.bytes);
+  const target = await openTarget(context, ask, { bytes: ask.bytes });
   // Chunks of HTTP say where they end. Amazon's S3 refuses them; who streams what is not there yet has nothing else.
   const isStreamed = ask.bytes === undefined && ask.headers['transfer-encoding'] !== undefined;
   const bytes = isStreamed ? undefined : announcedBytes(ask);

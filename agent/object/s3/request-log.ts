@@ -8,7 +8,7 @@ import type { AccessRecord } from '../access-log/record.ts';
 import type { Address } from './address.ts';
 import { ownProject } from './bucket-access.ts';
 import { operationName } from './operation-name.ts';
-import { subresourceOf } from './operations.ts';
+import { subresourceOf } from './routing.ts';
 import { s3CodeOf } from './s3-error.ts';
 import type { Trail } from './trail.ts';
 

@@ -10,6 +10,7 @@
 
 import type { Principal } from '../../http/port.ts';
 import type { Clock } from '../../runtime/ports.ts';
+import type { Signature } from '../bucket-policy/facts.ts';
 import { s3Error } from './s3-error.ts';
 import { parseClaim } from './sign/claim.ts';
 import type { GivenChecksum } from './sign/given-checksum.ts';
@@ -42,6 +43,7 @@ export interface SignedIn {
   readonly principal: Principal | undefined;
   /** Of a temporary key: it is good for nothing else. */
   readonly limits?: KeyHolder['limits'];
+  readonly signature?: Signature | undefined;
   /** The access key. */
   readonly access: string | undefined;
   /** That the caller signed for, e.g. `us-east-1`; any is taken. */
@@ -106,6 +108,7 @@ export const openSignIn =
       md5,
       principal: found.principal,
       limits: found.limits,
+      signature: claim,
       access,
       region: claim.version === 4 ? claim.region : undefined,
       ...(claim.place === 'header' && seal

@@ -14,7 +14,7 @@ import { changeSettings, openBucket } from './bucket-access.ts';
 import { s3Error } from './s3-error.ts';
 import type { Headers } from './sign/headers.ts';
 import { element, optional, root } from './xml.ts';
-import { childOf, readXml, textOf } from './xml-reader.ts';
+import { childOf, childrenOf, readXml, textOf } from './xml-reader.ts';
 
 const prefix = 'x-amz-server-side-encryption';
 /** Before the key of a copy's source. */
@@ -65,8 +65,6 @@ const managedWish = (algorithm: string, keyName: string | undefined): ManagedWis
 export const sealAsked = (headers: Headers): SealWish | undefined => {
   const customer = customerKeyOf(headers);
   const { [prefix]: algorithm, [keyHeader]: keyName } = headers;
-  if (headers[`${prefix}-context`] !== undefined)
-    throw s3Error('NotImplemented', undefined, { fields: { Header: `${prefix}-context` } });
   if (algorithm === undefined)
     return keyName === undefined ? customer : invalid(`${keyHeader} requires ${prefix}: aws:kms`);
   if (customer)
@@ -109,8 +107,7 @@ export const sealHeaders = ({ seal }: { readonly seal?: Seal | undefined }): Rec
 };
 
 export const getEncryption = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
-  const action = { name: 's3:GetEncryptionConfiguration', use: 'readAccount' } as const;
-  const { row } = await openBucket(context, ask, action);
+  const { row } = await openBucket(context, ask);
   if (!row.bucket?.isSealed && !context.seals.sealAll)
     throw s3Error('ServerSideEncryptionConfigurationNotFoundError');
   const keyName = row.bucket?.sealKey;
@@ -122,12 +119,11 @@ export const getEncryption = async (context: S3Context, ask: S3Ask): Promise<Api
 };
 
 export const putEncryption = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
-  const action = { name: 's3:PutEncryptionConfiguration', use: 'writeContainer' } as const;
-  const bucket = await openBucket(context, ask, action);
-  const rule = childOf(await readXml(ask, 'ServerSideEncryptionConfiguration'), 'Rule');
+  const bucket = await openBucket(context, ask);
+  const [rule, another] = childrenOf(await readXml(ask, 'ServerSideEncryptionConfiguration'), 'Rule');
   const wish = rule && childOf(rule, 'ApplyServerSideEncryptionByDefault');
   const algorithm = wish && textOf(wish, 'SSEAlgorithm');
-  if (!algorithm?.match(/^(AES256|aws:kms(:dsse)?)$/)) throw s3Error('MalformedXML');
+  if (another || !algorithm?.match(/^(AES256|aws:kms(:dsse)?)$/)) throw s3Error('MalformedXML');
   const { keyName: sealKey } = managedWish(algorithm, wish && (textOf(wish, 'KMSMasterKeyID') || undefined));
   await changeSettings(context, bucket, () => ({ isSealed: true, sealKey }));
   record(context, ask, 'container.encryption');
@@ -135,8 +131,7 @@ export const putEncryption = async (context: S3Context, ask: S3Ask): Promise<Api
 };
 
 export const deleteEncryption = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
-  const action = { name: 's3:PutEncryptionConfiguration', use: 'writeContainer' } as const;
-  const bucket = await openBucket(context, ask, action);
+  const bucket = await openBucket(context, ask);
   await changeSettings(context, bucket, () => ({ isSealed: undefined, sealKey: undefined }));
   record(context, ask, 'container.encryption');
   return { status: 204 };

@@ -1,38 +1,24 @@
 /** Reading and changing the tags of an object's version, and of a bucket. */
 import type { ApiAnswer } from '../../http/port.ts';
-import { requestTagFacts } from '../bucket-policy/facts.ts';
 import type { Metadata } from '../metadata.ts';
 import { record, type S3Ask, type S3Context } from './ask.ts';
 import { xmlAnswer } from './bucket.ts';
 import { changeSettings, openBucket } from './bucket-access.ts';
-import { knowing } from './caller.ts';
+import { stating } from './caller.ts';
 import { changeObject } from './change-object.ts';
 import { versionHeader } from './facts.ts';
-import { openObject } from './object.ts';
+import { openRow } from './open-object.ts';
 import { s3Error } from './s3-error.ts';
-import { parseTagging, taggingText } from './tags.ts';
-import { versionAsked } from './version.ts';
+import { parseTagging, taggingHeader, taggingText } from './tags.ts';
 import { readXml } from './xml-reader.ts';
 
-const objectNamed = (ask: S3Ask) => ({ bucket: ask.bucket, key: ask.key, versionId: versionAsked(ask) });
-
 export const getObjectTagging = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
-  const name = versionAsked(ask) === undefined ? 's3:GetObjectTagging' : 's3:GetObjectVersionTagging';
-  const action = { name, use: 'readObject' } as const;
-  const { bucket, row } = await openObject(context, ask, action, objectNamed(ask));
+  const { bucket, row } = await openRow(context, ask);
   return xmlAnswer(taggingText(row.tags ?? {}), versionHeader(bucket.row, row));
 };
 
-const setTags = async (
-  context: S3Context,
-  ask: S3Ask,
-  verb: 'Put' | 'Delete',
-  tags: Metadata,
-): Promise<Record<string, string>> => {
-  const versionId = versionAsked(ask);
-  const name = `s3:${verb}Object${versionId === undefined ? '' : 'Version'}Tagging` as const;
-  const caller = knowing(ask.caller, requestTagFacts(tags));
-  const bucket = await openBucket(context, { ...ask, caller }, { name, use: 'writeObject' });
+const setTags = async (context: S3Context, ask: S3Ask, tags: Metadata): Promise<Record<string, string>> => {
+  const bucket = await openBucket(context, stating(ask, taggingHeader(tags)));
   const row = await changeObject(ask, bucket, (place, meant) =>
     context.objects.amend(place, meant, () => ({ tags })),
   );
@@ -41,16 +27,16 @@ const setTags = async (
 };
 
 export const putObjectTagging = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => ({
-  headers: await setTags(context, ask, 'Put', parseTagging(await readXml(ask, 'Tagging'), 'object')),
+  headers: await setTags(context, ask, parseTagging(await readXml(ask, 'Tagging'), 'object')),
 });
 
 export const deleteObjectTagging = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => ({
   status: 204,
-  headers: await setTags(context, ask, 'Delete', {}),
+  headers: await setTags(context, ask, {}),
 });
 
 export const getBucketTagging = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
-  const { row } = await openBucket(context, ask, { name: 's3:GetBucketTagging', use: 'readContainer' });
+  const { row } = await openBucket(context, ask);
   if (!row.bucket?.tags) throw s3Error('NoSuchTagSet');
   return xmlAnswer(taggingText(row.bucket.tags));
 };
@@ -60,7 +46,7 @@ const setBucketTags = async (
   ask: S3Ask,
   tags: Metadata | undefined,
 ): Promise<ApiAnswer> => {
-  const bucket = await openBucket(context, ask, { name: 's3:PutBucketTagging', use: 'writeContainer' });
+  const bucket = await openBucket(context, ask);
   await changeSettings(context, bucket, () => ({ tags }));
   record(context, ask, 'container.update');
   return { status: 204 };

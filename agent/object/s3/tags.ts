@@ -1,7 +1,9 @@
 /** Tags of objects and buckets: as XML, and as the query string of `x-amz-tagging`. Pure. */
+
 import type { Metadata } from '../metadata.ts';
 import { bucketTagsMax, objectTagsMax, tagNameCharactersMax, tagValueCharactersMax } from './limits.ts';
 import { s3Error } from './s3-error.ts';
+import type { Headers } from './sign/headers.ts';
 import { element, root, type Xml } from './xml.ts';
 import { childOf, childrenOf, wantedText, type XmlNode } from './xml-reader.ts';
 
@@ -22,8 +24,8 @@ const checkTags = (pairs: readonly (readonly [string, string])[], max: number): 
 };
 
 /** `Tagging/TagSet/Tag*`. Throws MalformedXML, InvalidTag. */
-export const parseTagging = (node: XmlNode, of: 'object' | 'bucket'): Metadata => {
-  const set = childOf(node, 'TagSet');
+export const parseTagging = (node: XmlNode, of: 'object' | 'bucket', setName = 'TagSet'): Metadata => {
+  const set = childOf(node, setName);
   if (!set) throw s3Error('MalformedXML');
   return checkTags(
     childrenOf(set, 'Tag').map((tag) => [wantedText(tag, 'Key'), wantedText(tag, 'Value')] as const),
@@ -36,6 +38,10 @@ export const parseTaggingHeader = (header: string | undefined): Metadata | undef
   if (header === undefined) return undefined;
   return checkTags([...new URLSearchParams(header)], objectTagsMax);
 };
+
+export const taggingHeader = (tags: Metadata = {}): Headers => ({
+  'x-amz-tagging': String(new URLSearchParams(tags)),
+});
 
 const tagsXml = (tags: Metadata): Xml =>
   element(

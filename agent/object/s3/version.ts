@@ -16,7 +16,11 @@ export const parseVersionId = (id: string): string => {
   }
 };
 
-export const versionAsked = ({ query }: Pick<S3Ask, 'query'>): string | undefined => {
+/** An operation that takes none ignores it. */
+export const versionAsked = ({
+  query,
+  operation,
+}: Pick<S3Ask, 'query' | 'operation'>): string | undefined => {
   const id = query.get('versionId');
-  return id === null ? undefined : parseVersionId(id);
+  return id === null || !operation.inputs.has('?versionId') ? undefined : parseVersionId(id);
 };

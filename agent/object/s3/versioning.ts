@@ -4,7 +4,7 @@ import { walkVersions } from '../listing/version-listing.ts';
 import { record, type S3Ask, type S3Context } from './ask.ts';
 import { ownerXml, timeText, xmlAnswer } from './bucket.ts';
 import { openBucket } from './bucket-access.ts';
-import { etagOf } from './facts.ts';
+import { checksumKindXml, etagOf } from './facts.ts';
 import { keysMax } from './limits.ts';
 import { countAsked, invalid, nameWriter } from './listing.ts';
 import { ownerOf } from './object-owner.ts';
@@ -15,18 +15,14 @@ import { element, optional, root, type Xml } from './xml.ts';
 import { readXml, textOf } from './xml-reader.ts';
 
 export const getVersioning = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
-  const { row } = await openBucket(context, ask, { name: 's3:GetBucketVersioning', use: 'readContainer' });
+  const { row } = await openBucket(context, ask);
   const status = row.versions && (row.versions === 'enabled' ? 'Enabled' : 'Suspended');
   return xmlAnswer(root('VersioningConfiguration', [optional('Status', status)]));
 };
 
 export const putVersioning = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
   const node = await readXml(ask, 'VersioningConfiguration');
-  const { project, name } = await openBucket(context, ask, {
-    name: 's3:PutBucketVersioning',
-    use: 'writeContainer',
-  });
-  if (textOf(node, 'MfaDelete') === 'Enabled') throw s3Error('NotImplemented', 'MFA delete is not supported');
+  const { project, name } = await openBucket(context, ask);
   const status = textOf(node, 'Status');
   if (status !== 'Enabled' && status !== 'Suspended') throw s3Error('MalformedXML');
   await context.containers.update(project, name, (row) => {
@@ -48,7 +44,7 @@ export const putVersioning = async (context: S3Context, ask: S3Ask): Promise<Api
 
 export const listVersions = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
   const { query } = ask;
-  const bucket = await openBucket(context, ask, { name: 's3:ListBucketVersions', use: 'readContainer' });
+  const bucket = await openBucket(context, ask);
   const write = nameWriter(query);
   const max = countAsked(query, 'max-keys', keysMax);
   const given = (name: string): string => query.get(name) ?? '';
@@ -92,7 +88,11 @@ export const listVersions = async (context: S3Context, ask: S3Ask): Promise<ApiA
           element('LastModified', timeText(row.changedAtMs)),
           ...(row.isMarker
             ? []
-            : [element('ETag', etagOf(row)), element('Size', row.large?.bytes ?? row.bytes)]),
+            : [
+                element('ETag', etagOf(row)),
+                ...checksumKindXml(row),
+                element('Size', row.large?.bytes ?? row.bytes),
+              ]),
           ownerXml(ownerOf(row, bucket.row.bucket, bucket.project)),
           row.isMarker ? undefined : element('StorageClass', storageClassOf(row)),
         ]),

@@ -59,6 +59,8 @@ const parseRule = (node: XmlNode): WebRule => {
 /** `WebsiteConfiguration`. Throws MalformedXML, InvalidArgument, InvalidRequest. */
 export const parseWebsite = (node: XmlNode): Website => {
   const all = childOf(node, 'RedirectAllRequestsTo');
+  if (all && node.children.length > 1)
+    throw s3Error('InvalidArgument', 'RedirectAllRequestsTo cannot be combined with other website settings');
   if (all)
     return { all: { host: wantedText(all, 'HostName').trim(), ...defined({ protocol: protocolOf(all) }) } };
   const index = wantedText(childOf(node, 'IndexDocument') ?? malformed(), 'Suffix').trim();

@@ -16,21 +16,21 @@ const missing = (name: string) =>
   s3Error('NoSuchWebsiteConfiguration', undefined, { fields: { BucketName: name } });
 
 export const getWebsite = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
-  const { name, row } = await openBucket(context, ask, { name: 's3:GetBucketWebsite', use: 'readContainer' });
+  const { name, row } = await openBucket(context, ask);
   if (!row.bucket?.website) throw missing(name);
   return xmlAnswer(websiteText(row.bucket.website));
 };
 
 export const putWebsite = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
   const website = parseWebsite(await readXml(ask, 'WebsiteConfiguration'));
-  const bucket = await openBucket(context, ask, { name: 's3:PutBucketWebsite', use: 'writeContainer' });
+  const bucket = await openBucket(context, ask);
   await changeSettings(context, bucket, () => ({ website }));
   record(context, ask, 'container.website');
   return {};
 };
 
 export const deleteWebsite = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
-  const bucket = await openBucket(context, ask, { name: 's3:DeleteBucketWebsite', use: 'writeContainer' });
+  const bucket = await openBucket(context, ask);
   await changeSettings(context, bucket, () => ({ website: undefined }));
   record(context, ask, 'container.website');
   return { status: 204 };

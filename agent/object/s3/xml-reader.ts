@@ -1,6 +1,9 @@
 /** Reading S3's XML. Depth, elements and bytes are bounded. */
+
 import { childOf, parseXmlTree, type XmlNode } from '../../../proto/xml.ts';
+import { checkElements } from './inputs.ts';
 import { xmlBytesMax, xmlDepthMax, xmlElementsMax } from './limits.ts';
+import type { Operation } from './operation.ts';
 import { s3Error } from './s3-error.ts';
 import type { SignedIn } from './sign-in.ts';
 import { wholeBody } from './whole-body.ts';
@@ -22,12 +25,18 @@ export const parseXml = (text: string): XmlNode => {
 
 type Sent = Pick<SignedIn, 'body' | 'bytes' | 'md5'>;
 
-/** The body of a request, checked against its MD5. Throws MalformedXML, MissingRequestBodyError, MaxMessageLengthExceeded. */
-export const readXml = async (ask: Sent, rootName: string, bytesMax = xmlBytesMax): Promise<XmlNode> => {
+/** The body of a request, checked against its MD5. Throws MalformedXML, MissingRequestBodyError, MaxMessageLengthExceeded, NotImplemented. */
+export const readXml = async (
+  ask: Sent & { readonly operation: Operation },
+  rootName: string,
+  bytesMax = xmlBytesMax,
+): Promise<XmlNode> => {
   const text = await readText(ask, bytesMax);
   if (text === '') throw s3Error('MissingRequestBodyError');
   const node = parseXml(text);
-  return node.name === rootName ? node : malformed();
+  if (node.name !== rootName) malformed();
+  checkElements(ask.operation, node);
+  return node;
 };
 
 /** Throws MaxMessageLengthExceeded, and MalformedXML on what is no UTF-8. */

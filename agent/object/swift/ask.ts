@@ -4,9 +4,9 @@ import { ShoalError } from '../../../proto/error.ts';
 import { parseBoolean } from '../../base/boolean.ts';
 import { type ApiRequest, actorOf } from '../../http/port.ts';
 import type { Caller, Grant } from '../access/access-list.ts';
-import { factsOf } from '../bucket-policy/facts.ts';
+import { type Facts, factsOf, type Signature } from '../bucket-policy/facts.ts';
 import type { Context } from '../context.ts';
-import { headerText } from '../metadata.ts';
+import { headerText, type Metadata } from '../metadata.ts';
 import { askerOf } from '../model/asker.ts';
 import { accountOf, checkPath, type ObjectPath, parsePath } from '../name.ts';
 import type { Reader } from '../use-case/readable.ts';
@@ -22,6 +22,29 @@ export interface Ask extends ApiRequest {
   readonly grant?: Grant;
 }
 
+const takesConditions = ({ method, query }: Ask): boolean =>
+  method === 'COPY' || (method === 'PUT' && !query.has('extract-archive') && !query.has('version-id'));
+
+/** What a policy's conditions see. S3's own headers have no effect here, so they satisfy none: `inputs` has all that do. */
+export const factsAbout =
+  (request: Ask, inputs: Metadata = {}, place: Signature['place'] = request.grant ? 'query' : 'header') =>
+  (project: string, nowMs: number): Facts => {
+    const { principal, headers } = request;
+    return factsOf({
+      principal,
+      signature: principal || place !== 'header' ? { place } : undefined,
+      project,
+      headers,
+      input: (name) =>
+        inputs[name] ??
+        (name.startsWith('if-') && takesConditions(request) ? headerText(headers, name) : undefined),
+      remoteAddress: request.remoteAddress,
+      isSecure: request.isSecure,
+      tlsVersion: request.tlsVersion,
+      nowMs,
+    });
+  };
+
 /** Throws PRECONDITION_FAILED or BAD_REQUEST on names that can't be, FORBIDDEN never: nobody was asked yet. */
 export const asked = (request: Ask): Asked => ({
   path: checkPath(parsePath(request.params)),
@@ -32,8 +55,10 @@ export const asked = (request: Ask): Asked => ({
     grant: request.grant,
     judged: {},
     deletes: request.method === 'DELETE',
-    facts: (project, nowMs) =>
-      factsOf({ ...request, principal: request.principal, project, nowMs }, 'version-id'),
+    expires:
+      request.method !== 'DELETE' &&
+      Boolean(request.headers['x-delete-at'] || request.headers['x-delete-after']),
+    facts: factsAbout(request),
   },
 });
 

@@ -1,18 +1,20 @@
 /** Listings of containers: names, folders and versions, in three forms. */
+
 import { ShoalError } from '../../../proto/error.ts';
 import type { ApiAnswer } from '../../http/port.ts';
-import { type Context, isTrusted, openContainer } from '../context.ts';
+import { type Context, openContainer } from '../context.ts';
 import { listingNamesMax } from '../limits.ts';
 import { type Listing, untilMsOf } from '../listing/kept-listings.ts';
 import { walkObjects } from '../listing/object-listing.ts';
 import { walkVersions } from '../listing/version-listing.ts';
 import type { Step, WalkOptions } from '../listing/walk.ts';
+import type { Metadata } from '../metadata.ts';
 import { encodeWhole, type ObjectPath } from '../name.ts';
 import type { ObjectRow } from '../object-row.ts';
 import type { ContainerRow } from '../records.ts';
 import { listingTime } from '../time.ts';
 import { checkVersionId } from '../version/versions.ts';
-import { type Ask, asked, isTrue, queryText, readLimit } from './ask.ts';
+import { type Ask, asked, factsAbout, isTrue, queryText, readLimit } from './ask.ts';
 import { containerHeaders } from './container.ts';
 import {
   acceptsJson,
@@ -63,6 +65,19 @@ const walkOptions = (query: URLSearchParams): WalkOptions => {
   };
 };
 
+/** What is listed, in S3's words. */
+const listingInputs = (query: URLSearchParams): Metadata => {
+  const path = query.has('versions') ? null : query.get('path');
+  const inputs = {
+    '?prefix': path ? `${path.replace(/\/+$/, '')}/` : query.get('prefix'),
+    '?delimiter': path === null ? query.get('delimiter') : '/',
+    '?max-keys': /^\d+$/.exec(query.get('limit') ?? '')?.[0],
+  };
+  return Object.fromEntries(
+    Object.entries(inputs).flatMap(([name, value]) => (typeof value === 'string' ? [[name, value]] : [])),
+  );
+};
+
 /** Versions are listed as JSON alone. Throws NOT_ACCEPTABLE to who asks for something else. */
 const checkJson = ({ query, headers }: Ask): void => {
   const format = query.get('format')?.toLowerCase();
@@ -102,7 +117,7 @@ const listVersions = async (context: Context, request: Ask, row: ContainerRow): 
     else if (within !== folder && within !== marker) items.push({ subdir: within });
     folder = within;
   }
-  const headers = await containerHeaders(context, row, await isTrusted(context, path.project, caller));
+  const headers = await containerHeaders(context, { path, caller }, row);
   return { headers: { ...headers, 'Content-Type': listingType.json }, body: JSON.stringify(items) };
 };
 
@@ -129,7 +144,8 @@ const listed = async (
 export const listObjects = async (context: Context, request: Ask): Promise<ApiAnswer> => {
   const { path, caller } = asked(request);
   const action = request.query.has('versions') ? 's3:ListBucketVersions' : 's3:ListBucket';
-  const row = await openContainer(context, 'readContainer', path, { ...caller, action });
+  const facts = factsAbout(request, listingInputs(request.query));
+  const row = await openContainer(context, 'readContainer', path, { ...caller, action, facts });
   if (request.query.has('versions')) {
     checkJson(request);
     return listVersions(context, request, row);
@@ -147,7 +163,7 @@ export const listObjects = async (context: Context, request: Ask): Promise<ApiAn
   const query = JSON.stringify([format, limit, options]);
   const [{ body, count }, known] = await Promise.all([
     context.keptListings.listing(row, query, () => listed(context, row, options, limit, textOf)),
-    containerHeaders(context, row, await isTrusted(context, path.project, caller)),
+    containerHeaders(context, { path, caller }, row),
   ]);
   const headers = { ...known, 'Content-Type': listingType[format] };
   if (count === 0 && format === 'plain') return { status: 204, headers };

@@ -1,6 +1,6 @@
 /** Containers over HTTP. */
 
-import { ShoalError } from '../../../proto/error.ts';
+import { hasCode, ShoalError } from '../../../proto/error.ts';
 import { parseBoolean } from '../../base/boolean.ts';
 import type { ApiAnswer } from '../../http/port.ts';
 import { isPublicEntry, parseAccessList } from '../access/access-list.ts';
@@ -172,11 +172,23 @@ const shownMetadata = (metadata: Metadata, owner: boolean): Metadata =>
     ? metadata
     : Object.fromEntries(Object.entries(metadata).filter(([name]) => !/^temp-url-key(-2)?$/.test(name)));
 
+/** Without the settings whose reading the bucket's policy denies. */
 export const containerHeaders = async (
   context: Context,
+  { path, caller }: Asked,
   row: ContainerRow,
-  owner: boolean,
 ): Promise<Record<string, string>> => {
+  const shows = (action: string): Promise<boolean> =>
+    checkNotDenied(context, action, path, caller, row).then(
+      () => true,
+      (thrown) => {
+        if (hasCode(thrown, 'FORBIDDEN')) return false;
+        throw thrown;
+      },
+    );
+  const owner = await isTrusted(context, path.project, caller);
+  const showsLists = owner && (await shows('s3:GetBucketAcl'));
+  const showsVersions = await shows('s3:GetBucketVersioning');
   const [tally] = await context.containers.tallies([row]);
   return {
     'X-Container-Object-Count': String(tally?.rows ?? 0),
@@ -186,16 +198,18 @@ export const containerHeaders = async (
     'X-Storage-Policy': policyOf(row),
     'Accept-Ranges': 'bytes',
     ...metadataHeaders('container', shownMetadata(row.metadata, owner)),
-    ...(row.versions ? { 'X-Versions-Enabled': row.versions === 'enabled' ? 'True' : 'False' } : {}),
-    ...(row.archive
+    ...(showsVersions && row.versions
+      ? { 'X-Versions-Enabled': row.versions === 'enabled' ? 'True' : 'False' }
+      : {}),
+    ...(showsVersions && row.archive
       ? {
           [row.archive.mode === 'stack' ? 'X-Versions-Location' : 'X-History-Location']: encodeURIComponent(
             row.archive.container,
           ),
         }
       : {}),
-    ...(owner && row.readList !== '' ? { 'X-Container-Read': headerValue(row.readList) } : {}),
-    ...(owner && row.writeList !== '' ? { 'X-Container-Write': headerValue(row.writeList) } : {}),
+    ...(showsLists && row.readList !== '' ? { 'X-Container-Read': headerValue(row.readList) } : {}),
+    ...(showsLists && row.writeList !== '' ? { 'X-Container-Write': headerValue(row.writeList) } : {}),
   };
 };
 
@@ -203,6 +217,6 @@ export const headContainer = async (context: Context, request: Ask): Promise<Api
   const { path, caller } = asked(request);
   const row = await openContainer(context, 'readContainer', path, caller);
   const format = listingFormat(request.query, request.headers.accept);
-  const headers = await containerHeaders(context, row, await isTrusted(context, path.project, caller));
+  const headers = await containerHeaders(context, { path, caller }, row);
   return { headers: { ...headers, 'Content-Type': listingType[format] } };
 };

@@ -4,7 +4,7 @@ import { ShoalError } from '../../../proto/error.ts';
 import type { ApiAnswer } from '../../http/port.ts';
 import { latestMs } from '../../runtime/deletion.ts';
 import { anewIfReplaced } from '../access/judged-object.ts';
-import type { Context } from '../context.ts';
+import { type Context, checkAllowed, openContainer } from '../context.ts';
 import { headerText, manifestHeader, metadataHeaders } from '../metadata.ts';
 import { parseWanted, rawManifest } from '../multipart/manifest.ts';
 import { accountOf, encodePath, type ObjectPath, parseCopyPath, projectOf } from '../name.ts';
@@ -15,7 +15,7 @@ import { type Found, findObject, manifestOf, openReadable, type Readable } from 
 import { copyCheck, copyInto, openTarget, storeInto, type Target } from '../use-case/store-object.ts';
 import { shownVersionId } from '../version/versions.ts';
 import type { Check } from '../write/object-turn.ts';
-import { type Ask, asked, readerOf, record, versionAsked } from './ask.ts';
+import { type Ask, asked, factsAbout, readerOf, record, versionAsked } from './ask.ts';
 import { destinationConditions, isSourceUnmodified } from './copy-conditions.ts';
 import { factsOfCopy } from './facts.ts';
 import { storeManifest } from './large-object.ts';
@@ -67,6 +67,23 @@ const copyBytes = async (
   });
 };
 
+/** S3's tags go with the copy, so it needs what S3's copy needs. Throws FORBIDDEN, NOT_AUTHENTICATED. */
+const checkTags = async (
+  context: Context,
+  request: Ask,
+  { path, row, versionId }: Found & { readonly versionId: string | undefined },
+  to: Destination,
+): Promise<void> => {
+  const tagging = String(new URLSearchParams(row.tags));
+  if (tagging === '') return;
+  const { caller } = asked(request);
+  const action = versionId === undefined ? 's3:GetObjectTagging' : 's3:GetObjectVersionTagging';
+  await openContainer(context, 'readObject', { ...path, versionId }, { ...caller, action });
+  const facts = factsAbout(request, { 'x-amz-tagging': tagging });
+  for (const action of ['s3:PutObject', 's3:PutObjectTagging'])
+    await checkAllowed(context, 'writeObject', to.path, { ...caller, action, facts }, to.target.container);
+};
+
 /** Where bytes need not be read they are shared; a manifest's segments must be there for the account that it goes to. */
 const copyRow = async (
   context: Context,
@@ -95,6 +112,7 @@ const copyRow = async (
   const md5 = isJoined(row) ? undefined : expectedMd5(request);
   if (md5 !== undefined && md5 !== row.md5)
     throw new ShoalError('UNPROCESSABLE', `The MD5 of the source is ${row.md5}, but the ETag says ${md5}`);
+  await checkTags(context, request, found, to);
   const link = row.link && copiedLink(request, row.link, to.path.project);
   return copyInto(context, found, to.target, factsOf, { link, check: to.check });
 };

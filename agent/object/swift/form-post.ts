@@ -13,7 +13,7 @@ import type { Context } from '../context.ts';
 import { headerText, headerValue } from '../metadata.ts';
 import { accountOf, checkPath, type ObjectPath, parsePath } from '../name.ts';
 import { storeObject } from '../use-case/store-object.ts';
-import { type Ask, record } from './ask.ts';
+import { type Ask, factsAbout, record } from './ask.ts';
 import { statusText } from './bulk-report.ts';
 import { typeOfName } from './content-type.ts';
 import { factsOfPut } from './facts.ts';
@@ -80,7 +80,9 @@ const storeFile = async (
     ...(fields.x_delete_at ? { 'x-delete-at': fields.x_delete_at } : {}),
     ...(fields.x_delete_after ? { 'x-delete-after': fields.x_delete_after } : {}),
   };
-  const row = await storeObject(context, to, signed.caller, {
+  const expires = Boolean(fields.x_delete_at || fields.x_delete_after);
+  const caller = { ...signed.caller, expires, facts: factsAbout(request, {}, 'form') };
+  const row = await storeObject(context, to, caller, {
     source: file.body,
     facts: factsOfPut(headers, latestMs(context.runtime.clock), typeOfName(file.name)),
     bytesMax: signed.fileBytesMax,

@@ -6,12 +6,12 @@
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import { asTenantError } from '../../http/host-paths.ts';
 import type { ApiAnswer } from '../../http/port.ts';
-import { authorize, type Context } from '../context.ts';
+import { authorize, type Context, checkNotDenied } from '../context.ts';
 import { listingNamesMax } from '../limits.ts';
 import { walkObjects } from '../listing/object-listing.ts';
 import { type ObjectPath, parsePath } from '../name.ts';
 import type { ContainerRow } from '../records.ts';
-import { type Ask, asked, isTrue } from './ask.ts';
+import { type Ask, asked, factsAbout, isTrue } from './ask.ts';
 import { linkTo, listingPage, type PageItem } from './listing-page.ts';
 import { getObject, headObject } from './object.ts';
 
@@ -70,8 +70,14 @@ const listing = async (
   path: ObjectPath,
   row: ContainerRow,
 ): Promise<ApiAnswer> => {
+  const caller = {
+    ...asked(request).caller,
+    facts: factsAbout(request, { '?prefix': path.object, '?delimiter': '/' }),
+  };
+  const container = { ...path, object: '' };
   // A signed address was found to be for all that is below the folder.
-  if (!request.grant) await authorize(context, 'readContainer', path, asked(request).caller, row);
+  if (request.grant) await checkNotDenied(context, 's3:ListBucket', container, caller, row);
+  else await authorize(context, 'readContainer', container, caller, row);
   const parts = { records: context.records, clock: context.runtime.clock };
   const items: PageItem[] = [];
   for await (const step of walkObjects(parts, row, { prefix: path.object, delimiter: '/' })) {

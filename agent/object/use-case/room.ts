@@ -2,10 +2,12 @@
  * Room for new bytes: in the cluster, and under the quotas of the container and the account. An upload is checked when it
  * begins. The account's byte quota is checked again when all bytes have come, in turn with the writes that race with it.
  */
+
 import { mapLimit } from '../../base/map-limit.ts';
 import { chunkBytesMax } from '../../chunk/limits.ts';
 import type { EndReservation, ReadQuota } from '../../flow/reservations.ts';
 import { areRecordDisksFull, requireRoom, whileRoom } from '../../membership/storage-room.ts';
+import type { Tally } from '../../table/port.ts';
 import { walkRows } from '../../table/rows/walk-rows.ts';
 import { accountBytesLeft, bytesLeft, hasQuota, overQuota, quotasOf } from '../access/quota.ts';
 import { type AccountSums, accountSums } from '../container/account-sums.ts';
@@ -33,22 +35,42 @@ export interface Room {
   take(): Promise<void>;
 }
 
-/** The parts of unfinished multipart uploads count too. They are read first, because a completion moves them to the objects. */
-export const quotaSums = async ({ containers, records }: Context, project: string): Promise<AccountSums> => {
-  const partBytes = new Map<string, number>();
-  await mapLimit(containers.walk(project), talliesInFlightMax, async ({ id }) => {
-    const uploads = walkRows(records.multiparts, id, { limit: listingPageRows });
-    let bytes = 0;
-    for await (const { row } of uploads)
-      if (!row.isAborted) bytes += (await records.parts.tally(row.upload)).weight;
-    partBytes.set(id, bytes);
-  });
-  return accountSums(containers, project, partBytes);
+const partBytesIn = async ({ records }: Context, id: ContainerRow['id']): Promise<number> => {
+  let bytes = 0;
+  for await (const { row } of walkRows(records.multiparts, id, { limit: listingPageRows }))
+    if (!row.isAborted) bytes += (await records.parts.tally(row.upload)).weight;
+  return bytes;
 };
 
-const containerRoom = async ({ containers }: Context, container: ContainerRow, bytes: number | undefined) => {
-  const [tally = { rows: 0, weight: 0 }] = await containers.tallies([container]);
-  return bytesLeft(container.metadata, tally, bytes);
+/** The parts of unfinished multipart uploads count too. They are read first, because a completion moves them to the objects. */
+export const quotaSums = async (context: Context, project: string): Promise<AccountSums> => {
+  const partBytes = new Map<string, number>();
+  await mapLimit(context.containers.walk(project), talliesInFlightMax, async ({ id }) => {
+    partBytes.set(id, await partBytesIn(context, id));
+  });
+  return accountSums(context.containers, project, partBytes);
+};
+
+const tallyOf = async ({ containers }: Context, container: ContainerRow): Promise<Tally> =>
+  (await containers.tallies([container]))[0] ?? { rows: 0, weight: 0 };
+
+const containerRoom = async (context: Context, container: ContainerRow, bytes: number | undefined) => {
+  const partBytes =
+    container.metadata['quota-bytes'] === undefined ? 0 : await partBytesIn(context, container.id);
+  const { rows, weight } = await tallyOf(context, container);
+  return bytesLeft(container.metadata, { rows, weight: weight + partBytes }, bytes);
+};
+
+/** Parts that came side by side each found room, so their sum is held to the container's quota. The check throws TOO_LARGE. */
+export const completionCheck = async (
+  context: Context,
+  container: ContainerRow,
+): Promise<(parts: readonly { readonly bytes: number }[]) => void> => {
+  if (!hasQuota(container.metadata)) return () => {};
+  const { rows, weight } = await tallyOf(context, container);
+  return (parts) => {
+    bytesLeft(container.metadata, { rows, weight: parts.reduce((sum, { bytes }) => sum + bytes, weight) }, 0);
+  };
 };
 
 /** `bytes` is the announced length, if there is one. Throws TOO_LARGE and DISK_FULL. */

@@ -128,6 +128,14 @@ export const copyCheck = (from: CopySource, to: Place, asked: Check | undefined)
   };
 };
 
+interface CopyWishes extends Omit<CopyOptions, 'judged'> {
+  readonly wish?: ManagedWish | undefined;
+  /** Gives the copy its checksum, if the bytes are stored anew. */
+  sum?(source: AsyncIterable<Uint8Array>): Pick<Store, 'source' | 'checksum'>;
+  /** They are stored anew in any case. */
+  readonly mustRead?: boolean;
+}
+
 /**
  * Shares the source's chunks and what encrypts them; no byte moves, unless it is to be encrypted, or kept otherwise, where
  * it goes.
@@ -137,7 +145,7 @@ export const copyInto = async (
   from: CopySource,
   target: Target,
   factsOf: (source: ObjectRow) => NewFacts,
-  options: Omit<CopyOptions, 'judged'> & { readonly wish?: ManagedWish | undefined } = {},
+  { sum = (source) => ({ source }), mustRead, ...options }: CopyWishes = {},
 ): Promise<{ source: ObjectRow; row: ObjectRow }> => {
   const { place, container } = target;
   const { row } = from;
@@ -145,11 +153,17 @@ export const copyInto = async (
   const isBytes = !row.large && !row.link && row.seal?.kind !== 'customer';
   const wish = options.wish ?? sealDefault(context, container);
   const isOtherKey = wish !== undefined && !isSealedBy(row.seal, wish, place.project);
-  if (isBytes && (isOtherKey || !isKeptAs(row.content, codeFor(container, options.storageClass)))) {
+  if (
+    isBytes &&
+    (mustRead || isOtherKey || !isKeptAs(row.content, codeFor(container, options.storageClass)))
+  ) {
     const { signal } = new AbortController();
     const { check, lock, storageClass } = options;
     const stored = await storeInto(context, target, {
-      ...{ source: context.objects.read(row, {}, { signal }), facts: factsOf(row), signal, storageClass },
+      ...sum(context.objects.read(row, {}, { signal })),
+      facts: factsOf(row),
+      signal,
+      storageClass,
       wish:
         wish ?? (row.seal?.kind === 'managed' ? { kind: 'managed', keyName: row.seal.keyName } : undefined),
       how: 'ObjectCreated:Copy',

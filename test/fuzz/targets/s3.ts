@@ -48,7 +48,7 @@ const facts = factsOf({
   principal: undefined,
   project: 'p1',
   headers: {},
-  query: new URLSearchParams('prefix=a/'),
+  input: (name) => ({ '?prefix': 'a/' })[name],
   remoteAddress: '10.1.2.3',
   isSecure: false,
   nowMs: 0,

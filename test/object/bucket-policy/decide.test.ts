@@ -36,7 +36,7 @@ const ask = (
     principal,
     project: 'p1',
     headers,
-    query: new URLSearchParams(query),
+    input: (name) => headers[name] ?? new URLSearchParams(query).get(name.slice(1)) ?? undefined,
     remoteAddress,
     isSecure: false,
     nowMs,

@@ -59,33 +59,37 @@ test('each operator holds for the values marked + and not for those marked -', (
 });
 
 test('a condition can ask for each thing that is known of a request', (t) => {
-  const asked =
-    `acl content-sha256 copy-source metadata-directive storage-class server-side-encryption grant-read
+  const asked = `acl copy-source metadata-directive storage-class server-side-encryption grant-read
     grant-write grant-read-acp grant-write-acp grant-full-control server-side-encryption-customer-algorithm
     server-side-encryption-aws-kms-key-id`
-      .split(/\s+/)
-      .map((name) => `x-amz-${name}`)
-      .concat('if-match', 'if-none-match');
+    .split(/\s+/)
+    .map((name) => `x-amz-${name}`)
+    .concat('if-match', 'if-none-match');
   const known = { principal, project: 'p1', remoteAddress: '::ffff:10.0.0.1', isSecure: true, nowMs: noonMs };
-  const facts = (query: string, headers = {}, more = {}) =>
-    factsOf({ ...known, query: new URLSearchParams(query), headers, ...more });
-  const all = facts('delimiter=/&versionId=v', {
-    ...Object.fromEntries(asked.map((name) => [name, 'h'])),
-    'user-agent': 'boto',
-    authorization: 'AWS4-HMAC-SHA256 x',
+  const inputs = { ...Object.fromEntries(asked.map((name) => [name, 'h'])), '?delimiter': '/' };
+  const facts = (more) => factsOf({ ...known, headers: {}, input: () => undefined, ...more });
+  const all = facts({
+    input: (name) => inputs[name],
+    headers: { 'user-agent': 'boto', 'x-amz-content-sha256': 'h' },
+    signature: { place: 'query', version: 4, atMs: noonMs - 5 },
+    tlsVersion: '1.3',
   });
-  const expected = `aws:sourceip=10.0.0.1 aws:securetransport=true aws:useragent=boto aws:currenttime=${noon}
-    aws:epochtime=${noonMs / 1000} aws:userid=id aws:username=ann aws:principalaccount=p2 s3:resourceaccount=p1
-    s3:delimiter=/ s3:versionid=v s3:authtype=REST-HEADER s3:signatureversion=AWS4-HMAC-SHA256`;
+  const expected = `aws:sourceip=10.0.0.1 aws:securetransport=true s3:tlsversion=1.3 aws:useragent=boto aws:currenttime=${noon}
+    aws:epochtime=${noonMs / 1000} aws:userid=id aws:username=ann aws:principalaccount=p2
+    aws:principalarn=arn:aws:iam::p2:user/ann s3:resourceaccount=p1 s3:delimiter=/ s3:authtype=REST-QUERY-STRING
+    s3:signatureversion=AWS4-HMAC-SHA256 s3:signatureage=5 s3:x-amz-content-sha256=h`;
   t.deepEqual(
     [...all].map((pair) => pair.join('=')),
     [...expected.split(/\s+/), ...asked.map((name) => `s3:${name}=h`)],
   );
   t.true(all.keys().every(isKnownFact));
-  const signature = (one) => `${one.get('s3:authtype') ?? ''} ${one.get('s3:signatureversion') ?? ''}`;
-  t.is(signature(facts('X-Amz-Signature=s')), 'REST-QUERY-STRING AWS4-HMAC-SHA256');
-  t.is(signature(facts('', { authorization: 'AWS k:s' })), 'REST-HEADER AWS');
-  t.is(signature(facts('', {}, { principal: undefined })), ' ');
+  const signed = (signature) =>
+    ['authtype', 'signatureversion', 'signatureage'].flatMap(
+      (key) => facts({ signature }).get(`s3:${key}`) ?? [],
+    );
+  t.deepEqual(signed({ place: 'header', version: 4, atMs: 0 }), ['REST-HEADER', 'AWS4-HMAC-SHA256']);
+  t.deepEqual(signed({ place: 'query', version: 2, atMs: 0 }), ['REST-QUERY-STRING', 'AWS']);
+  t.deepEqual(signed(undefined), []);
 });
 
 test('a statement can name users by id or name, and actions and resources by exclusion', (t) => {

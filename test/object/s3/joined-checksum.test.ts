@@ -3,10 +3,10 @@ import test from 'ava';
 import { type ChecksumName, openChecksum } from '../../../agent/object/s3/sign/checksum.ts';
 import {
   checksumKind,
-  checksummed,
   joinChecksums,
   kindOfValue,
   parseChecksumName,
+  summed,
 } from '../../../agent/object/s3/sign/joined-checksum.ts';
 import { cpuMs } from '../../cpu-time.ts';
 import { isRefused, pieces, read } from './sign.ts';
@@ -70,12 +70,8 @@ test('joined checksum: each algorithm has its kinds; others are refused', async 
 });
 
 test('joined checksum: bytes pass by and their checksum is told', async (t) => {
-  let told = '';
-  const whole = await read(
-    checksummed(pieces('hello', 2), 'CRC32', (value) => {
-      told = value;
-    }),
-  );
+  const { source, checksum } = summed(pieces('hello', 2), 'CRC32');
+  const whole = await read(source);
   t.is(whole.toString(), 'hello');
-  t.is(told, 'NhCmhg==');
+  t.is(checksum().value, 'NhCmhg==');
 });

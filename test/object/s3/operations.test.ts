@@ -68,7 +68,7 @@ const calls = `
   PUT    /a                  PutObject                        200 object.put {"bytes":5}
   GET    /a                  GetObject                        200
   GET    /a?versionId=$V     GetObjectVersion                 200
-  GET    /a?attributes       GetObjectAttributes              200
+  GET    /a?attributes       GetObjectAttributes,GetObject    200
   PUT    /a?acl              PutObjectAcl                     200 object.acl
   GET    /a?acl              GetObjectAcl                     200
   PUT    /a?tagging          PutObjectTagging                 200 object.update {"tags":1}
@@ -110,7 +110,11 @@ test('each call needs only its own action, is open to readers if it reads, and i
     const body = method.startsWith('P') ? (document ? xmlOf(document) : 'hello') : undefined;
     const send = (token) =>
       call(method, fill(`/reef${path}`), { token, body, headers: { 'x-amz-object-attributes': 'ETag' } });
-    await call('PUT', '/reef?policy', policyOf({ Effect: 'Deny', NotAction: `s3:${action}` }));
+    await call(
+      'PUT',
+      '/reef?policy',
+      policyOf({ Effect: 'Deny', NotAction: action.split(',').map((one) => `s3:${one}`) }),
+    );
     journal.events.length = 0;
     t.is((await send(isRead ? 'member:p2' : 'reader:p1')).status, 403, line);
     const answer = await send(isRead ? 'reader:p1' : 'member:p1');

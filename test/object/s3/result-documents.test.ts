@@ -39,10 +39,10 @@ test('buckets are listed by prefix and in pages, and each names its region', asy
   const token = text((await call('GET', '/?max-buckets=2')).xml, 'ContinuationToken');
   await shows(`
     /?prefix=us&max-buckets=1
-    ListAllMyBucketsResult(${owner} Buckets(Bucket(Name=us-east-1 CreationDate=${noon})) ContinuationToken=${token} Prefix=us)
+    ListAllMyBucketsResult(${owner} Buckets(Bucket(Name=us-east-1 CreationDate=${noon} BucketRegion=us-east-1)) ContinuationToken=${token} Prefix=us)
 
     /?max-buckets=1&continuation-token=${token}
-    ListAllMyBucketsResult(${owner} Buckets(Bucket(Name=us-west-1 CreationDate=${noon})))
+    ListAllMyBucketsResult(${owner} Buckets(Bucket(Name=us-west-1 CreationDate=${noon} BucketRegion=us-west-1)))
 
     /us-east-1?location
     LocationConstraint`);
@@ -63,7 +63,7 @@ test('an object listing repeats its parameters, encoded if that is asked for', a
   await shows(`
     /reef?max-keys=1&encoding-type=
     ListBucketResult(Name=reef Prefix Marker MaxKeys=1 IsTruncated=true
-    Contents(Key=a ${hello} ChecksumAlgorithm=CRC32 Size=5 ${owner} ${standard}))
+    Contents(Key=a ${hello} ChecksumAlgorithm=CRC32 ChecksumType=FULL_OBJECT Size=5 ${owner} ${standard}))
 
     /reef?${query}&marker=b/%2B1
     ListBucketResult(Name=reef Prefix=b/%2B Marker=b/%2B1 NextMarker=b/%2B2%3A ${folder})
@@ -127,7 +127,7 @@ test('an upload listing goes on behind an upload, a key or a folder', async (t) 
 
     /reef?uploads&key-marker=b/&delimiter=/
     ListMultipartUploadsResult(Bucket=reef KeyMarker=b/ UploadIdMarker Prefix Delimiter=/ MaxUploads=1000
-    IsTruncated=false Upload(Key=c UploadId=${last} ${starter} Initiated=${noon} ChecksumAlgorithm=SHA1))
+    IsTruncated=false Upload(Key=c UploadId=${last} ${starter} Initiated=${noon} ChecksumAlgorithm=SHA1 ChecksumType=COMPOSITE))
 
     /reef?uploads&max-uploads=0&prefix=a
     ListMultipartUploadsResult(Bucket=reef KeyMarker UploadIdMarker Prefix=a MaxUploads=0 IsTruncated=false)`);
@@ -150,16 +150,16 @@ test('each step of a multipart upload reports its parts and checksums', async (t
   const copied = await call('PUT', `${path}&partNumber=10000`, {
     headers: { 'x-amz-copy-source': 'reef/source' },
   });
-  is(copied, `CopyPartResult(${hello})`);
+  is(copied, `CopyPartResult(${hello} ChecksumCRC32=${crc})`);
   t.deepEqual(headersOf(copied, /^x-amz/), sse);
   await shows(`
     ${path}&max-parts=1&encoding-type=url
     ListPartsResult(Bucket=reef Key=a UploadId=${id} ${starter} PartNumberMarker=0 NextPartNumberMarker=2 MaxParts=1
-    EncodingType=url ChecksumAlgorithm=CRC32 IsTruncated=true Part(PartNumber=2 ${hello} Size=5 ChecksumCRC32=${crc}))
+    EncodingType=url ChecksumAlgorithm=CRC32 ChecksumType=FULL_OBJECT IsTruncated=true Part(PartNumber=2 ${hello} Size=5 ChecksumCRC32=${crc}))
 
     ${path}&max-parts=0&part-number-marker=2
     ListPartsResult(Bucket=reef Key=a UploadId=${id} ${starter} PartNumberMarker=2 MaxParts=0
-    ChecksumAlgorithm=CRC32 IsTruncated=false)`);
+    ChecksumAlgorithm=CRC32 ChecksumType=FULL_OBJECT IsTruncated=false)`);
   const complete = (ofPart: string, ofWhole: string) =>
     call('POST', path, {
       body: xmlOf(

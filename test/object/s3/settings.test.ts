@@ -127,7 +127,7 @@ setting('a legal hold', '/a?legal-hold', 'LegalHold(Status=…)', ['OFF', 'ON', 
 
 setting('versioning', '?versioning', 'VersioningConfiguration(Status=…)', [
   ['Enabled MfaDelete=Disabled', 'Enabled'],
-  ['Enabled MfaDelete=Enabled', /^NotImplemented: MFA/],
+  ['Enabled MfaDelete=Enabled', /^NotImplemented: .* MFA/],
   ['Suspended', /^InvalidBucketState: An Object Lock/],
 ]);
 
@@ -153,7 +153,7 @@ setting('notifications', '?notification', 'NotificationConfiguration(…)', [
   [queue(' Event=s4:ObjectCreated:*'), /event is not supported.* ArgumentName=Event ArgumentValue=s4:/],
   [`TopicConfiguration(Topic=${arn}s ${event})`, /destination ARN .* ArgumentName=Topic ArgumentValue=arn/],
   [`TopicConfiguration(Topic=x${arn} ${event})`, /^InvalidArgument/],
-  ['EventBridgeConfiguration', /^NotImplemented: .* not EventBridgeConfiguration/],
+  ['EventBridgeConfiguration', /^NotImplemented: .* Element=EventBridgeConfiguration/],
 ]);
 
 const grant = (permission: string) => `Grant(Grantee(ID=p2 DisplayName=p2) Permission=${permission})`;

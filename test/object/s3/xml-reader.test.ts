@@ -14,7 +14,12 @@ const codeOf = (work: () => unknown): unknown => {
 async function* pieces(text: string) {
   yield Buffer.from(text);
 }
-const bodyOf = (text: string) => ({ body: pieces(text), bytes: undefined, md5: undefined });
+const bodyOf = (text: string) => ({
+  body: pieces(text),
+  bytes: undefined,
+  md5: undefined,
+  operation: { refuses: [] },
+});
 
 test('a document becomes a tree, whatever its prefixes, with its text as it was', (t) => {
   const node = parseXml(

@@ -89,7 +89,7 @@ export const joinChecksums = (
 };
 
 /** The same bytes; `done` is told their checksum before the end. */
-export async function* checksummed(
+async function* checksummed(
   source: AsyncIterable<Uint8Array>,
   name: ChecksumName,
   done: (value: string) => void,
@@ -102,3 +102,13 @@ export async function* checksummed(
   }
   done(await checksum.finish());
 }
+
+/** The same bytes with a checksum that is known once they have ended. Throws InvalidRequest. */
+export const summed = (source: AsyncIterable<Uint8Array>, algorithm: string, expectedBytes?: number) => {
+  const name = parseChecksumName(algorithm);
+  let value = '';
+  const keep = (found: string): void => {
+    value = found;
+  };
+  return { source: checksummed(source, name, keep, expectedBytes), checksum: () => ({ name, value }) };
+};
