@@ -11,12 +11,14 @@ import { metricsReference } from './metrics.ts';
 import { objectStoragePage } from './object-storage.ts';
 import { openApiReference } from './openapi.ts';
 import { operatorApiReference } from './operator-api.ts';
+import { s3Page } from './s3.ts';
 import { keysPage } from './secrets.ts';
 import { serverStatesReference } from './server-states.ts';
 import { siteStatesReference } from './site-states.ts';
 
 export const generatedPages = {
   'docs/api/object-storage.md': objectStoragePage,
+  'docs/api/s3.md': s3Page,
   'docs/operate/keys.md': keysPage,
   'docs/reference/cli.md': cliReference,
   'docs/reference/configuration.md': referenceText,
