@@ -22,8 +22,13 @@ export interface Ask extends ApiRequest {
   readonly grant?: Grant;
 }
 
-const takesConditions = ({ method, query }: Ask): boolean =>
-  method === 'COPY' || (method === 'PUT' && !query.has('extract-archive') && !query.has('version-id'));
+/** The value of `If-Match` or `If-None-Match`, if it is a condition on the object that is written. */
+const writeCondition = ({ method, query, headers }: Ask, name: string): string | undefined => {
+  const value = name.startsWith('if-') ? headerText(headers, name) : undefined;
+  if (method === 'COPY' || (method === 'PUT' && headers['x-copy-from']))
+    return name === 'if-none-match' && value === '*' ? value : undefined;
+  return method === 'PUT' && !query.has('extract-archive') && !query.has('version-id') ? value : undefined;
+};
 
 /** What a policy's conditions see. S3's own headers have no effect here, so they satisfy none: `inputs` has all that do. */
 export const factsAbout =
@@ -35,9 +40,7 @@ export const factsAbout =
       signature: principal || place !== 'header' ? { place } : undefined,
       project,
       headers,
-      input: (name) =>
-        inputs[name] ??
-        (name.startsWith('if-') && takesConditions(request) ? headerText(headers, name) : undefined),
+      input: (name) => inputs[name] ?? writeCondition(request, name),
       remoteAddress: request.remoteAddress,
       isSecure: request.isSecure,
       tlsVersion: request.tlsVersion,
