@@ -93,7 +93,8 @@ export interface StateOf {
 
 export const stateMethod = 'cluster.state';
 
-export const serveState = ({ rpc, state }: StateOf): void => rpc.handle(stateMethod, () => state());
+export const serveState = ({ rpc, state }: StateOf, prepare: () => Promise<void>): void =>
+  rpc.handle(stateMethod, () => prepare().then(state));
 
 const counts = [
   'rowsToHeal',

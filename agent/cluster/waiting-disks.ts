@@ -2,11 +2,12 @@
  * Health's findings on replicated disks, in the names of their volumes and servers, and the operator's way out for a disk whose
  * log waits for hosts that are down.
  */
-import { ShoalError } from '../../proto/error.ts';
+import { isTransient, ShoalError } from '../../proto/error.ts';
 import { type CheckResult, clusterFinding } from '../../proto/finding.ts';
 import type { HostId } from '../../proto/ids.ts';
 import { clusterRoutes } from '../../proto/rest/cluster.ts';
 import { secondMs } from '../../proto/units.ts';
+import { coalesce } from '../base/coalesce.ts';
 import type { WaitingLog, WaitingLogs } from '../disk/log/waiting-logs.ts';
 import type { DiskFinding } from '../disk/port.ts';
 import type { Api } from '../http/frame.ts';
@@ -14,6 +15,8 @@ import type { Formats } from '../membership/formats.ts';
 import type { Members } from '../membership/port.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import { startReconciler } from '../runtime/reconciler.ts';
+import { within } from '../runtime/within.ts';
+import { healthAskMs } from './limits.ts';
 import { type DiskUser, type FindUsers, orAnyCopy } from './loss/disk-users.ts';
 import { nameList } from './wording.ts';
 
@@ -22,6 +25,8 @@ const lookMs = 3 * secondMs;
 const restTimes = 20;
 /** A look is also slow when it waits for a host that has just died, and then the next one matters most. */
 const restMsMax = 30 * secondMs;
+/** Well within the time for which health waits for a host. */
+const namesWaitMs = healthAskMs / 3;
 
 interface DiskParts {
   readonly runtime: Runtime;
@@ -33,6 +38,19 @@ interface DiskParts {
 }
 
 type Users = ReadonlyMap<string, DiskUser>;
+
+interface DiskHealth {
+  /** Call it before `findings`. It takes no time unless a disk has a new one. */
+  learnNames(): Promise<void>;
+  findings(): CheckResult[];
+  stop(): Promise<void>;
+}
+
+/** A finding with a disk's id is better than none. */
+const unlessTransient = (error: unknown): Users => {
+  if (!isTransient(error)) throw error;
+  return new Map();
+};
 
 const capital = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
 
@@ -75,11 +93,9 @@ const disksMeant = async ({ disks, findUsers }: DiskParts, id: string): Promise<
   );
 };
 
-export const startWaitingDisks = (parts: DiskParts): { findings(): CheckResult[]; stop(): Promise<void> } => {
+export const startWaitingDisks = (parts: DiskParts): DiskHealth => {
   const { runtime, http, members, formats, disks, findUsers } = parts;
   const nameOf = (host: HostId): string => members.get(host)?.name ?? host;
-  const nameUsers = (diskIds: readonly string[]): Promise<Users> =>
-    orAnyCopy(runtime, (options) => findUsers(diskIds, options));
   let waiting: readonly CheckResult[] = [];
   let troubled: Users = new Map();
 
@@ -87,24 +103,21 @@ export const startWaitingDisks = (parts: DiskParts): { findings(): CheckResult[]
     const startMs = runtime.clock.monotonicMs();
     const isAnyDown = members.list().some(({ hostId }) => !members.isReachable(hostId));
     const logs = isAnyDown ? await disks.waitingLogs(signal) : [];
-    // A finding with a disk's id is better than none.
-    const users = await nameUsers(logs.map(({ diskId }) => diskId)).catch(() => new Map());
+    const diskIds = logs.map(({ diskId }) => diskId);
+    const users = await orAnyCopy(runtime, (options) => findUsers(diskIds, options)).catch(unlessTransient);
     waiting = logs.map((log) => waitingFinding(log, nameList(log.hosts.map(nameOf)), users.get(log.diskId)));
     return Math.max(lookMs, Math.min(restMsMax, restTimes * (runtime.clock.monotonicMs() - startMs)));
   };
-  /** A name is kept for as long as its disk has a finding. */
-  const nameTroubled = async (): Promise<void> => {
+  /** A name is kept for as long as its disk has a finding. Any copy will do, because such a disk often lacks a quorum. */
+  const nameTroubled = coalesce<void, void>(async () => {
     const diskIds = disks.problems().flatMap((found) => found.diskIds ?? []);
-    const fresh = await nameUsers(diskIds.filter((id) => !troubled.has(id)));
+    const unnamed = diskIds.filter((id) => (troubled.get(id)?.ids.length ?? 0) < 2);
+    const fresh = await findUsers(unnamed, { fromAnyCopy: true }).catch(unlessTransient);
     troubled = new Map([...troubled, ...fresh].filter(([id]) => diskIds.includes(id)));
-  };
+  });
   const finder = startReconciler(
     { runtime, reconcile: findWaiting },
     { name: 'waiting disks', periodMs: lookMs },
-  );
-  const namer = startReconciler(
-    { runtime, reconcile: nameTroubled },
-    { name: 'names of disks', periodMs: restMsMax },
   );
 
   http.serve(clusterRoutes.repairDisk, async (request) => {
@@ -119,11 +132,8 @@ export const startWaitingDisks = (parts: DiskParts): { findings(): CheckResult[]
   });
 
   return {
-    stop: async () => void (await Promise.all([finder.stop(), namer.stop()])),
-    findings() {
-      const problems = disks.problems();
-      if (problems.some(({ diskIds = [] }) => diskIds.some((id) => !troubled.has(id)))) namer.poke();
-      return [...problems.map((found) => withUsers(found, troubled)), ...waiting];
-    },
+    stop: finder.stop,
+    learnNames: () => within(runtime, namesWaitMs, nameTroubled(), () => {}),
+    findings: () => [...disks.problems().map((found) => withUsers(found, troubled)), ...waiting],
   };
 };

@@ -93,7 +93,11 @@ export const openOperatorApi = (
   const hostInMaintenance = (): HostId | undefined => compute.upkeep.current()?.hostId;
   ring.followMaintenance(hostInMaintenance);
   core.closing('host events', startHostEvents({ ...core, rpc, isReady, heard: core.portProbes.heard }).stop);
-  serveState(health);
+  const findUsers = diskUsers(services);
+  const waitingDisks = startWaitingDisks({ ...core, http, disks, findUsers });
+  core.closing('waiting disks', waitingDisks.stop);
+  core.addHealthCheck(waitingDisks.findings);
+  serveState(health, waitingDisks.learnNames);
   core.closing(
     'host usage',
     startHostUsage({
@@ -123,7 +127,6 @@ export const openOperatorApi = (
   });
   core.addHealthCheck(() => classFindings(core.classes, Object.keys(core.config.diskClasses ?? {})));
   const quorums = (): Quorum[] => knownQuorums(ring, roster, chunks.codesInUse());
-  const findUsers = diskUsers(services);
   const expiry = guardExpiry({ runtime, members, disks, quorums, roster, hostInMaintenance });
   core.closing('expiry', expiry.stop);
   roster.setNeeded(expiry.isNeeded);
@@ -168,9 +171,6 @@ export const openOperatorApi = (
   serveClock(http, core.clockWatch, runtime.clock);
   serveRebalance(http, compute.rebalancer);
   serveAlerts(http, core.alerts);
-  const waitingDisks = startWaitingDisks({ ...core, http, disks, findUsers });
-  core.closing('waiting disks', waitingDisks.stop);
-  core.addHealthCheck(waitingDisks.findings);
   const kinds = projectResources.flatMap((service) => service.kinds);
   serveProjects({ runtime, http, deleted: identity.deletedProjects, kinds });
   serveSealedProjects(http, services.sealedProjects, identity.ownProjects, compute.payers, runtime.timers);

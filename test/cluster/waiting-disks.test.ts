@@ -32,10 +32,10 @@ test("a disk's findings name its volume, also when only one copy of the records 
     exportFindings([{ diskId: 'volume-1', writer: { id: 'w' }, state: 'stalled', reason }]);
   const findUsers = async (ids, options) => {
     if (!options?.fromAnyCopy) throw new ShoalError('QUORUM_MISSED', 'no');
-    return new Map(ids.map((id) => [id, { text: 'volume "$& disk volume-1"' }]));
+    return new Map(ids.map((id) => [id, { text: 'volume "$& disk volume-1"', ids: ['v', id] }]));
   };
   const watcher = start(t, { problems }, findUsers);
-  await steadyTimers.sleep(1_000);
+  await watcher.learnNames();
   t.deepEqual(
     watcher.findings().map(({ text }) => text),
     [

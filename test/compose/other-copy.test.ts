@@ -120,7 +120,7 @@ test('other copy: outdated rows stay while no other host has intact ones, and a 
 
 test('other copy: damaged rows are set aside once another host has intact ones, and the host starts', async (t) => {
   const [other, host] = (await startCluster(t, 2)).hosts;
-  serveState({ rpc: other.peer.rpc, state: () => intact });
+  serveState({ rpc: other.peer.rpc, state: () => intact }, async () => {});
   await faults.damaged(host.directory);
   await (await start(host, { mayLog: true })).setAside();
   const names = readdirSync(host.directory);
