@@ -16,7 +16,7 @@ import { judgeObject } from './access/judged-object.ts';
 import type { Rates } from './access/rates.ts';
 import { decidePolicy, statementsOf } from './bucket-policy/decide.ts';
 import type { Statement } from './bucket-policy/document.ts';
-import { type Facts, tagFactPrefix } from './bucket-policy/facts.ts';
+import { type Facts, factsOf, tagFactPrefix } from './bucket-policy/facts.ts';
 import { isPublic } from './bucket-policy/public-policy.ts';
 import { type Containers, noContainer } from './container/containers.ts';
 import type { Delivery } from './events/deliver.ts';
@@ -101,7 +101,12 @@ const factsFor = async (
   row: ContainerRow | undefined,
   policy: readonly Statement[],
 ): Promise<Facts> => {
-  const facts = new Map(caller.facts?.(target.project, context.runtime.clock.wallMs()));
+  const { project } = target;
+  const nowMs = context.runtime.clock.wallMs();
+  const facts = new Map(
+    caller.facts?.(project, nowMs) ??
+      factsOf({ principal: caller.principal, project, headers: {}, input: () => undefined, nowMs }),
+  );
   if (target.versionId !== undefined) facts.set('s3:versionid', [target.versionId]);
   const asksTags = policy.some(({ conditions }) =>
     conditions.some(({ key }) => key.startsWith(tagFactPrefix)),

@@ -58,7 +58,11 @@ const tables = () => [
   ),
   table(
     ['Ignored input', 'Of', 'Reason'],
-    Object.entries(ignored).map(([input, reason]) => [code(input), having([input]), reason]),
+    [...Map.groupBy(Object.keys(ignored), (input) => ignored[input])].map(([reason, inputs]) => [
+      inputsText(inputs),
+      having(inputs),
+      reason,
+    ]),
   ),
 ];
 

@@ -84,6 +84,8 @@ const byReason = {
     'membership/contacts',
     'object/hosts',
     'object/part-races',
+    'object/s3/model',
+    'object/s3/permissions',
     'object/split',
     'volume/races',
   ],

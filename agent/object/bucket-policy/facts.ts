@@ -100,8 +100,9 @@ export interface Known {
   readonly headers: Readonly<Record<string, string | readonly string[] | undefined>>;
   /** The value of one of `factInputs`, if it takes effect: an ignored header must satisfy no condition. */
   input(name: string): string | undefined;
-  readonly remoteAddress: string;
-  readonly isSecure: boolean;
+  /** Absent for what another service reads on a caller's behalf. */
+  readonly remoteAddress?: string;
+  readonly isSecure?: boolean;
   readonly tlsVersion?: string | undefined;
   readonly nowMs: number;
 }
@@ -124,8 +125,8 @@ export const factsOf = ({
   const add = (key: string, value: string | readonly string[] | null | undefined): void => {
     if (typeof value === 'string') facts.set(key, [value]);
   };
-  add('aws:sourceip', plainAddress(remoteAddress));
-  add('aws:securetransport', String(isSecure));
+  add('aws:sourceip', remoteAddress && plainAddress(remoteAddress));
+  add('aws:securetransport', isSecure?.toString());
   add('s3:tlsversion', tlsVersion);
   add('aws:referer', given.referer);
   add('aws:useragent', given['user-agent']);

@@ -80,6 +80,7 @@ export const bucketOperations = {
     acl.putBucketAcl,
     manages('PutBucketAcl', { grant: 'WRITE_ACP' }),
     input.acl,
+    input.aclLabels,
   ),
   GetBucketCors: onBucket('GET ?cors', cors.getCors, inspects('GetBucketCORS')),
   PutBucketCors: setting('PUT ?cors', cors.putCors, manages('PutBucketCORS')),
@@ -117,6 +118,7 @@ export const bucketOperations = {
     'PUT ?logging',
     logging.putLogging,
     manages('PutBucketLogging', { isOwnersOnly: true }),
+    input.logLabels,
   ),
   GetBucketNotificationConfiguration: onBucket(
     'GET ?notification',

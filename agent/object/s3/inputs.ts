@@ -32,6 +32,10 @@ export const writeConditions = words('if-match if-none-match');
 export const deleteConditions = words('if-match x-amz-if-match-size x-amz-if-match-last-modified-time');
 export const checksums = [...checksumNames.map(checksumHeader), ...otherChecksumHeaders];
 export const otherPartChecksums = otherChecksums.map((name) => `<Part/Checksum${name}>`);
+const granteeLabels = (grant: string): readonly Input[] =>
+  words('DisplayName> xsi:type>', `<${grant}/Grantee/`);
+export const aclLabels = ['<Owner/DisplayName>', ...granteeLabels('AccessControlList/Grant')];
+export const logLabels = granteeLabels('LoggingEnabled/TargetGrants/Grant');
 /** Of any body. */
 export const digests = words('content-md5 x-amz-sdk-checksum-algorithm');
 
@@ -90,6 +94,9 @@ export const refusals: readonly Refusal[] = [
 /** Each with the reason why the result is the same without it. */
 export const ignored: Readonly<Record<Input, string>> = {
   [payer]: 'No bucket makes the requester pay.',
+  ...Object.fromEntries(
+    [...aclLabels, ...logLabels].map((input) => [input, 'The id or URI says who is meant.']),
+  ),
   'x-amz-mfa': 'No bucket has MFA delete.',
   [`${sse}-bucket-key-enabled`]: 'It only saves calls to a key service, and there is none.',
   '<Rule/BucketKeyEnabled>': 'It only saves calls to a key service, and there is none.',

@@ -132,7 +132,7 @@ export const objectOperations = {
     'PUT ?acl',
     acl.putObjectAcl,
     [versioned(controls('PutObjectAcl', { grant: 'WRITE_ACP' })), absence],
-    [...ofVersion, ...digests, ...input.acl],
+    [...ofVersion, ...digests, ...input.acl, ...input.aclLabels],
   ),
   GetObjectTagging: onObject(
     'GET ?tagging',

@@ -528,3 +528,23 @@ test('a long object with the caller’s key opens part by part, and as a version
   await call('DELETE', version);
   t.is(uses(served), 0);
 });
+
+test('parts count against the quota of their bucket, one by one and in sum', async (t) => {
+  const { call, swift } = await serveS3(t);
+  await call('PUT', '/reef');
+  const setQuota = (bytes: string) =>
+    fetch(`${swift}/reef`, {
+      method: 'POST',
+      headers: { 'x-auth-token': 'member:p1', 'x-container-meta-quota-bytes': bytes },
+    });
+  await setQuota('9');
+  const path = `/reef/a?uploadId=${text((await call('POST', '/reef/a?uploads')).xml, 'UploadId')}`;
+  const etag = (await call('PUT', `${path}&partNumber=1`, { body: 'hello' })).headers.get('etag');
+  t.is((await call('PUT', `${path}&partNumber=2`, { body: 'hello' })).code, 'EntityTooLarge');
+  t.is((await call('PUT', '/reef/b', { body: 'hello' })).code, 'EntityTooLarge');
+  const body = `<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>${etag}</ETag></Part></CompleteMultipartUpload>`;
+  await setQuota('4');
+  t.is((await call('POST', path, { body })).code, 'EntityTooLarge');
+  await setQuota('5');
+  t.is((await call('POST', path, { body })).status, 200);
+});

@@ -377,3 +377,16 @@ test('whoever stores an object says how long it is, if only that it is empty, or
   t.regex(await put(chunked, '3\r\nree\r\n1\r\nf\r\n0\r\n\r\n'), /^HTTP\/1.1 200 /);
   t.is((await call('GET', '/reef/a')).text, 'reef');
 });
+
+test('the source of a copy is decoded as clients encode it', async (t) => {
+  const { call } = await serveS3(t);
+  await call('PUT', '/reef');
+  await call('PUT', '/reef/a%20b%2B%C3%A9');
+  for (const source of [
+    'reef/a+b%2B%C3%A9',
+    '/reef%2Fa%20b%2b%c3%a9',
+    'reef/a b%2B\xc3\xa9',
+    'reef/a+b%2B%C3%A9?versionId=%6Eull',
+  ])
+    t.is((await call('PUT', '/reef/copy', { headers: { 'x-amz-copy-source': source } })).status, 200, source);
+});

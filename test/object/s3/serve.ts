@@ -4,6 +4,7 @@ import { createHash } from 'node:crypto';
 import type { ExecutionContext } from 'ava';
 import type { Frontend } from '../../../agent/http/frontend.ts';
 import type { StandingOf } from '../../../agent/identity/project-standing.ts';
+import type { Formats } from '../../../agent/membership/formats.ts';
 import { openAccessLog } from '../../../agent/object/access-log/open-access-log.ts';
 import { type ObjectSettings, openObjects } from '../../../agent/object/open-objects.ts';
 import { openS3 } from '../../../agent/object/s3/door.ts';
@@ -76,6 +77,7 @@ export const serveS3 = async (
     readonly domainOf?: (project: string) => Promise<string | undefined>;
     readonly standingOf?: StandingOf;
     readonly frontend?: Frontend;
+    readonly formats?: Formats;
     readonly hosts?: readonly object[];
     /** Of this host alone. */
     readonly keyValue?: KeyValue;
@@ -95,6 +97,7 @@ export const serveS3 = async (
         domainOf: parts.domainOf ?? (async () => 'default'),
         standingOf: parts.standingOf ?? (async () => 'active'),
         signIn: fakeSignIn,
+        formats: parts.formats,
         members: { list: () => parts.hosts ?? [] },
       },
       parts,
@@ -113,7 +116,8 @@ export const serveS3 = async (
   const signForm = openSignForm(sessions);
   const strictSignIn = openSignIn({ clock, holderOf: sessions.holderOf });
   const signIn: SignIn = (incoming) =>
-    (incoming.rawHeaders.some((name) => name.toLowerCase() === 'authorization')
+    (incoming.url.includes('X-Amz-Signature=') ||
+      incoming.rawHeaders.some((name) => name.toLowerCase() === 'authorization')
       ? strictSignIn
       : trustingSignIn)(incoming);
   const accessLog = openAccessLog(opened, parts.keyValue ?? memoryKeyValue(), {

@@ -42,6 +42,8 @@ setting('a lifecycle rule', '?lifecycle', 'LifecycleConfiguration(Rule(ID=a Stat
   `Filter(Prefix=a) ${abort}`,
   [`Filter Expiration(ExpiredObjectDeleteMarker=false) ${abort}`, `Filter ${abort}`],
   [`Filter(Prefix=a ObjectSizeLessThan=5) ${expiry}`, malformed],
+  [`Filter(And(ObjectSizeLessThan=5) Prefix=a) ${expiry}`, malformed],
+  [`Prefix=a Filter ${expiry}`, malformed],
   ['Filter Expiration', malformed],
   [`Filter Expiration(Days=1 ${midnight})`, malformed],
   [`Filter Transition(Days=1 ${midnight} ${cold})`, malformed],
@@ -73,6 +75,7 @@ setting('a website', '?website', 'WebsiteConfiguration(…)', [
   'RedirectAllRequestsTo(HostName=h Protocol=http)',
   ['RedirectAllRequestsTo(HostName=&#32;h)', 'RedirectAllRequestsTo(HostName=h)'],
   ['RedirectAllRequestsTo(HostName=h Protocol=ftp)', /^InvalidRequest: Invalid protocol/],
+  [`RedirectAllRequestsTo(HostName=h) ${index}`, /^InvalidArgument: .* cannot be combined/],
   ['IndexDocument(Suffix=&#32;)', /^InvalidArgument: .* Suffix/],
   [`${index} RoutingRules(${times(51, 'RoutingRule(Redirect)')})`, /^InvalidRequest: At most 50/],
 ]);
@@ -211,7 +214,10 @@ const sealed = (text: string) => `Rule(ApplyServerSideEncryptionByDefault(SSEAlg
 setting('default encryption', '?encryption', 'ServerSideEncryptionConfiguration(…)', [
   [sealed('aws:kms KMSMasterKeyID'), sealed('aws:kms KMSMasterKeyID=alias/aws/s3')],
   sealed('AES256'),
-  ...['', 'Rule', sealed('xAES256'), sealed('AES256x')].map((text) => [text, malformed]),
+  ...['', 'Rule', sealed('AES256').repeat(2), sealed('xAES256'), sealed('AES256x')].map((text) => [
+    text,
+    malformed,
+  ]),
   [sealed('AES256 KMSMasterKeyID=k'), /^InvalidArgument: A KMS key/],
   [sealed('aws:kms KMSMasterKeyID=!'), /^InvalidArgument: Invalid KMS key/],
   [sealed('aws:kms:dsse'), /^NotImplemented: Dual-layer/],
