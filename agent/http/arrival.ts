@@ -2,7 +2,7 @@
 
 import type { IncomingMessage } from 'node:http';
 import { BlockList, isIP } from 'node:net';
-import { TLSSocket } from 'node:tls';
+import type { TLSSocket } from 'node:tls';
 import { ShoalError } from '../../proto/error.ts';
 import type { FrontendSettings } from './frontend.ts';
 
@@ -74,8 +74,13 @@ export const arrivalOf = (raw: IncomingMessage, { trustedProxies }: FrontendSett
   const isSecure = 'encrypted' in raw.socket;
   const { host } = raw.headers;
   if (!trustedProxies || !isWithin(trustedProxies, address)) {
-    if (!(raw.socket instanceof TLSSocket)) return { address, isSecure, host };
-    return { address, isSecure, host, tlsVersion: raw.socket.getProtocol()?.replace('TLSv', '') };
+    if (!isSecure) return { address, isSecure, host };
+    return {
+      address,
+      isSecure,
+      host,
+      tlsVersion: (raw.socket as TLSSocket).getProtocol()?.replace('TLSv', ''),
+    };
   }
   const scheme = valuesOf(raw, 'x-forwarded-proto').at(-1);
   return {
