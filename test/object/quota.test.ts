@@ -1,4 +1,4 @@
-/** An account's byte quota, and a full cluster, on each way in by Swift and S3. */
+/** The quotas of accounts and containers, and a full cluster, on each way in by Swift and S3. */
 import { execFileSync } from 'node:child_process';
 import { createHmac, hash, randomBytes } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
@@ -24,6 +24,8 @@ const serveAccount = async (t, parts = {}) => {
   await s3('PUT', '/reef');
   await s3('PUT', '/reef/source', { body });
   await swift('PUT', '/versioned', { 'X-Versions-Enabled': 'true' });
+  await swift('PUT', '/large');
+  await swift('PUT', '/large/dynamic', { 'X-Object-Manifest': 'reef/source' });
   await swift('PUT', '/archive');
   await swift('PUT', '/archived', { 'X-History-Location': 'archive' });
   await swift('POST', '', { 'X-Account-Meta-Temp-Url-Key': 'k' });
@@ -41,6 +43,10 @@ const serveAccount = async (t, parts = {}) => {
     'chunked put': () =>
       isOk(swift('PUT', `/reef/${++count}`, {}, { body: new Blob([body]).stream(), duplex: 'half' })),
     copy: () => isOk(swift('COPY', '/reef/source', { Destination: `reef/${++count}` })),
+    'copy of a range': () =>
+      isOk(swift('COPY', '/reef/source', { Destination: `reef/${++count}`, Range: 'bytes=0-' })),
+    'copy of a dynamic large object': () =>
+      isOk(swift('COPY', '/large/dynamic', { Destination: `reef/${++count}` })),
     version: () => isOk(swift('PUT', '/versioned/same', {}, { body })),
     'archived version': () => isOk(swift('PUT', '/archived/same', {}, { body })),
     async 'bulk extraction'() {
@@ -103,6 +109,48 @@ test('of racing writes, exactly those that fit succeed', async (t) => {
     await setQuota(used);
     t.is((await Promise.all(Array.from({ length: 8 }, ways[name]))).filter(Boolean).length, 3, name);
   }
+});
+
+const swiftWays = [
+  'put',
+  'chunked put',
+  'copy',
+  'copy of a range',
+  'copy of a dynamic large object',
+  'bulk extraction',
+  'form post',
+];
+const asAdmin = { 'X-Auth-Token': 'admin' };
+
+for (const { path, quota, usage, each } of [
+  { path: '/reef', quota: 'X-Container-Meta-Quota-Bytes', usage: 'X-Container-Bytes-Used', each: bytes },
+  { path: '/reef', quota: 'X-Container-Meta-Quota-Count', usage: 'X-Container-Object-Count', each: 1 },
+  { path: '', quota: 'X-Account-Quota-Count', usage: 'X-Account-Object-Count', each: 1 },
+])
+  test(`${quota} holds on each of Swift's ways in, also for writes that race`, async (t) => {
+    const { swift, ways } = await serveAccount(t);
+    for (const name of swiftWays) {
+      const used = Number((await swift('HEAD', path)).headers.get(usage));
+      await swift('POST', path, { ...asAdmin, [quota]: String(used + 2 * each) });
+      t.is((await Promise.all(Array.from({ length: 5 }, ways[name]))).filter(Boolean).length, 2, name);
+      t.false(await ways[name](), name);
+    }
+  });
+
+test('manifests, symlinks and restored versions count as objects', async (t) => {
+  const { swift } = await serveAccount(t);
+  const id = (await swift('PUT', '/versioned/a')).headers.get('x-object-version-id');
+  await swift('DELETE', '/versioned/a');
+  const writes = () =>
+    Promise.all([
+      swift('PUT', '/versioned/static?multipart-manifest=put', {}, { body: '[{"path":"reef/source"}]' }),
+      swift('PUT', '/versioned/link', { 'X-Symlink-Target': 'reef/source' }),
+      swift('PUT', `/versioned/a?version-id=${id}`),
+    ]).then((answers) => answers.map(({ status }) => status));
+  await swift('POST', '/versioned', { 'X-Container-Meta-Quota-Count': '0' });
+  t.deepEqual(await writes(), [413, 413, 413]);
+  await swift('POST', '/versioned', { 'X-Container-Meta-Quota-Count': '3' });
+  t.deepEqual(await writes(), [201, 201, 201]);
 });
 
 test('a multipart upload completes at the quota, and its parts then count once', async (t) => {

@@ -5,9 +5,9 @@
  */
 import type { IncomingHttpHeaders } from 'node:http';
 import { ShoalError } from '../../../proto/error.ts';
+import type { Amounts } from '../../flow/reservations.ts';
 import type { Tally } from '../../table/port.ts';
-import type { Sums } from '../container/account-sums.ts';
-import { objectBytesMax } from '../limits.ts';
+import type { AccountSums } from '../container/account-sums.ts';
 import type { Metadata } from '../metadata.ts';
 import type { AccountRow } from '../records.ts';
 
@@ -26,19 +26,14 @@ export const overQuota = (): ShoalError => new ShoalError('TOO_LARGE', 'Upload e
 export const hasQuota = (metadata: Metadata): boolean =>
   metadata['quota-bytes'] !== undefined || metadata['quota-count'] !== undefined;
 
-/** Bytes that one more object may have. Throws TOO_LARGE when there is no room for it. */
-export const bytesLeft = (metadata: Metadata, used: Tally, wantedBytes: number | undefined): number => {
-  const bytes = numberOf(metadata['quota-bytes']) ?? Number.POSITIVE_INFINITY;
-  const count = numberOf(metadata['quota-count']) ?? Number.POSITIVE_INFINITY;
-  const left = Math.min(objectBytesMax, bytes - used.weight);
-  if (
-    used.rows + 1 > count ||
-    left < 0 ||
-    (wantedBytes !== undefined && wantedBytes > left && left < objectBytesMax)
-  )
-    throw overQuota();
-  return left;
-};
+/** What may still be added: negative over a quota, and infinite without one. `suffix` is that of the quotas' names. */
+export const leftUnder = (quotas: Metadata, used: Tally, suffix = ''): Amounts => ({
+  count: (numberOf(quotas[`quota-count${suffix}`]) ?? Infinity) - used.rows,
+  bytes: (numberOf(quotas[`quota-bytes${suffix}`]) ?? Infinity) - used.weight,
+});
+
+export const fits = (added: Amounts, left: Amounts): boolean =>
+  added.count <= left.count && added.bytes <= left.bytes;
 
 const quotaHeader = /^x-(remove-)?account-(meta-)?(quota-(?:bytes|count)(?:-policy-.+)?)$/;
 const legacyName = 'quota-bytes';
@@ -86,23 +81,10 @@ export const quotasOf = ({ metadata, quotas = {} }: Pick<AccountRow, 'metadata' 
   return { ...quotas, ...(bytes === undefined ? {} : { [legacyName]: bytes }) };
 };
 
-/** Bytes that one more object of the account may have, kept under the policy. Throws TOO_LARGE. */
-export const accountBytesLeft = (
-  quotas: Metadata,
-  sums: Sums & { readonly byPolicy: ReadonlyMap<string, Sums> },
-  policy: string,
-  wantedBytes: number | undefined,
-): number => {
-  const bound = (suffix: string): Metadata =>
-    Object.fromEntries(
-      ['quota-bytes', 'quota-count'].flatMap((name) => {
-        const value = quotas[name + suffix];
-        return value === undefined ? [] : [[name, value] as const];
-      }),
-    );
+/** What may still be added to the account under that policy. */
+export const leftInAccount = (quotas: Metadata, sums: AccountSums, policy: string): Amounts => {
   const of = sums.byPolicy.get(policy) ?? { objects: 0, bytes: 0 };
-  return Math.min(
-    bytesLeft(bound(''), { rows: sums.objects, weight: sums.bytes }, wantedBytes),
-    bytesLeft(bound(`-policy-${policy}`), { rows: of.objects, weight: of.bytes }, wantedBytes),
-  );
+  const whole = leftUnder(quotas, { rows: sums.objects, weight: sums.bytes });
+  const own = leftUnder(quotas, { rows: of.objects, weight: of.bytes }, `-policy-${policy}`);
+  return { count: Math.min(whole.count, own.count), bytes: Math.min(whole.bytes, own.bytes) };
 };

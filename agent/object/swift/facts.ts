@@ -80,7 +80,7 @@ const detectsType = (headers: IncomingHttpHeaders): boolean =>
 /** Without a type, or told to look (`X-Detect-Content-Type`), the name's ending says it. */
 export const putFacts = (
   { runtime }: Pick<Context, 'runtime'>,
-  { headers }: Ask,
+  { headers }: Pick<Ask, 'headers'>,
   name: string,
   contentType = typeOfName(name),
 ): NewFacts => {

@@ -191,13 +191,7 @@ export const inputs: readonly Inputs[] = [
   ),
   ignores(['putManifest'], 'X-Static-Large-Object', 'The parameter says the same.'),
   takes(['putManifest'], '?heartbeat Accept'),
-  refuses(
-    ['putManifest'],
-    'X-Object-Manifest',
-    'BAD_REQUEST',
-    'Cannot use the header NAME: a large object is either static or dynamic',
-    /^$/,
-  ),
+  ignores(['putManifest'], 'X-Object-Manifest', 'The list of segments decides what is read, as in Swift.'),
   refuses(
     ['putManifest', ...copies],
     'X-Symlink-Target X-Symlink-Target-Etag',

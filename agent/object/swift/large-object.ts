@@ -3,6 +3,7 @@ import { ShoalError } from '../../../proto/error.ts';
 import type { ApiAnswer } from '../../http/port.ts';
 import type { Context } from '../context.ts';
 import { manifestBytesMax } from '../limits.ts';
+import { manifestHeader } from '../metadata.ts';
 import { parseWanted, type Wanted } from '../multipart/manifest.ts';
 import type { ObjectPath } from '../name.ts';
 import type { NewFacts, ObjectRow } from '../object-row.ts';
@@ -67,7 +68,11 @@ export const storeManifest = async (
 export const putLarge = async (context: Context, request: Ask): Promise<ApiAnswer> => {
   const { path, caller } = asked(request);
   const target = await openTarget(context, path, caller);
-  const facts = putFacts(context, request, path.object);
+  const facts = putFacts(
+    context,
+    { headers: { ...request.headers, [manifestHeader]: undefined } },
+    path.object,
+  );
   const wanted = parseWanted(await readText(request));
   const put = async (): Promise<ApiAnswer> => {
     const condition = await checkPutConditions(context, request, target.place);

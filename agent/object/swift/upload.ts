@@ -47,7 +47,10 @@ export const restoreVersion = async (context: Context, request: Ask): Promise<Ap
   checkVersioned(place, versionId);
   await authorize(context, 'writeContainer', path, caller);
   await checkNotDenied(context, 's3:GetObjectVersion', { ...path, versionId }, caller, container);
-  const row = await withRoom(context, target, 0, () => context.objects.restore(place, versionId));
+  const row = await withRoom(context, target, 0, async (room) => {
+    await room.take();
+    return context.objects.restore(place, versionId);
+  });
   record(context, request, 'object.restore', path, { versionId });
   return stored(row);
 };

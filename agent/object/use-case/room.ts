@@ -1,15 +1,15 @@
 /**
  * Room for new bytes: in the cluster, and under the quotas of the container and the account. An upload is checked when it
- * begins. The account's byte quota is checked again when all bytes have come, in turn with the writes that race with it.
+ * begins. One that comes near a quota is checked again when all bytes have come, in turn with the writes that race with it.
  */
 
 import { mapLimit } from '../../base/map-limit.ts';
 import { chunkBytesMax } from '../../chunk/limits.ts';
-import type { EndReservation, ReadQuota } from '../../flow/reservations.ts';
+import type { Amounts, EndReservation, ReadQuota } from '../../flow/reservations.ts';
 import { areRecordDisksFull, requireRoom, whileRoom } from '../../membership/storage-room.ts';
 import type { Tally } from '../../table/port.ts';
 import { walkRows } from '../../table/rows/walk-rows.ts';
-import { accountBytesLeft, bytesLeft, hasQuota, overQuota, quotasOf } from '../access/quota.ts';
+import { fits, hasQuota, leftInAccount, leftUnder, overQuota, quotasOf } from '../access/quota.ts';
 import { type AccountSums, accountSums } from '../container/account-sums.ts';
 import type { Context } from '../context.ts';
 import { listingPageRows, objectBytesMax, talliesInFlightMax } from '../limits.ts';
@@ -54,59 +54,76 @@ export const quotaSums = async (context: Context, project: string): Promise<Acco
 const tallyOf = async ({ containers }: Context, container: ContainerRow): Promise<Tally> =>
   (await containers.tallies([container]))[0] ?? { rows: 0, weight: 0 };
 
-const containerRoom = async (context: Context, container: ContainerRow, bytes: number | undefined) => {
+const leftInContainer = async (context: Context, container: ContainerRow): Promise<Amounts> => {
   const partBytes =
     container.metadata['quota-bytes'] === undefined ? 0 : await partBytesIn(context, container.id);
   const { rows, weight } = await tallyOf(context, container);
-  return bytesLeft(container.metadata, { rows, weight: weight + partBytes }, bytes);
+  return leftUnder(container.metadata, { rows, weight: weight + partBytes });
 };
 
-/** Parts that came side by side each found room, so their sum is held to the container's quota. The check throws TOO_LARGE. */
+/** Small parts that came side by side each found room, so their sum is held to the container's quota. The check throws TOO_LARGE. */
 export const completionCheck = async (
   context: Context,
   container: ContainerRow,
 ): Promise<(parts: readonly { readonly bytes: number }[]) => void> => {
   if (!hasQuota(container.metadata)) return () => {};
-  const { rows, weight } = await tallyOf(context, container);
+  const left = leftUnder(container.metadata, await tallyOf(context, container));
   return (parts) => {
-    bytesLeft(container.metadata, { rows, weight: parts.reduce((sum, { bytes }) => sum + bytes, weight) }, 0);
+    if (!fits({ count: 1, bytes: parts.reduce((sum, { bytes }) => sum + bytes, 0) }, left)) throw overQuota();
   };
 };
+
+/** The quotas of a container, or those of an account. */
+interface Bound {
+  /** Where its writers queue. */
+  readonly queue: string;
+  readLeft(): Promise<Amounts>;
+}
+
+const boundsOf = (context: Context, { place: { project }, container, account }: Destination): Bound[] => {
+  const bounds: Bound[] = [];
+  const quotas = account ? quotasOf(account) : {};
+  if (hasQuota(container.metadata))
+    bounds.push({ queue: container.id, readLeft: () => leftInContainer(context, container) });
+  if (Object.keys(quotas).length > 0)
+    bounds.push({
+      queue: project,
+      readLeft: async () => leftInAccount(quotas, await quotaSums(context, project), policyOf(container)),
+    });
+  return bounds;
+};
+
+const quotaReader =
+  ({ readLeft }: Bound): ReadQuota =>
+  async () => {
+    const left = await readLeft();
+    return (added) => (fits(added, left) ? undefined : overQuota());
+  };
 
 /** `bytes` is the announced length, if there is one. Throws TOO_LARGE and DISK_FULL. */
 export const withRoom = async <Result>(
   context: Context,
-  { place: { project }, container, account }: Destination,
+  destination: Destination,
   bytes: number | undefined,
   write: (room: Room) => Promise<Result>,
 ): Promise<Result> => {
   requireRoom(context.members, action);
-  const [quotas, policy] = [account ? quotasOf(account) : {}, policyOf(container)];
-  const hasAccountQuota = Object.keys(quotas).length > 0;
-  const bytesMax = Math.min(
-    hasQuota(container.metadata) ? await containerRoom(context, container, bytes) : objectBytesMax,
-    hasAccountQuota
-      ? accountBytesLeft(quotas, await quotaSums(context, project), policy, bytes)
-      : objectBytesMax,
-  );
-  const mustReserve = (length = Infinity): boolean => hasAccountQuota && length * smallWriteRatio > bytesMax;
+  const bounds: (Bound & { readonly left: Amounts })[] = [];
+  for (const bound of boundsOf(context, destination)) bounds.push({ ...bound, left: await bound.readLeft() });
+  if (!bounds.every(({ left }) => fits({ count: 1, bytes: bytes ?? 0 }, left))) throw overQuota();
+  const bytesMax = Math.min(objectBytesMax, ...bounds.map(({ left }) => left.bytes));
+  const boundsNear = (length: number): readonly Bound[] =>
+    bounds.filter(({ left }) => !fits({ count: smallWriteRatio, bytes: length * smallWriteRatio }, left));
 
-  const readQuota: ReadQuota = async () => {
-    const sums = await quotaSums(context, project);
-    return (added) => {
-      const fits = (limit: string | undefined, used = 0): boolean =>
-        limit === undefined || used + added.bytes <= Number(limit);
-      const isWithin =
-        fits(quotas['quota-bytes'], sums.bytes) &&
-        fits(quotas[`quota-bytes-policy-${policy}`], sums.byPolicy.get(policy)?.bytes);
-      return isWithin ? undefined : overQuota();
-    };
+  const ends: EndReservation[] = [];
+  const reserve = async (length: number): Promise<void> => {
+    for (const bound of boundsNear(length))
+      ends.push(await context.reserve(bound.queue, { count: 1, bytes: length }, quotaReader(bound)));
   };
-  let reservation: Promise<EndReservation> | undefined;
-  const take = async (length = bytes ?? 0): Promise<void> => {
-    if (!mustReserve(length)) return;
-    reservation ??= context.reserve(project, { count: 1, bytes: length }, readQuota);
-    await reservation;
+  let reserving: Promise<void> | undefined;
+  const take = (length = bytes ?? 0): Promise<void> => {
+    reserving ??= reserve(length);
+    return reserving;
   };
   async function* counted(source: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
     let length = 0;
@@ -117,7 +134,7 @@ export const withRoom = async <Result>(
     }
     await take(length);
   }
-  const isShort = bytes !== undefined && bytes <= chunkBytesMax && !mustReserve(bytes);
+  const isShort = bytes !== undefined && bytes <= chunkBytesMax && boundsNear(bytes).length === 0;
 
   let failure: unknown;
   try {
@@ -126,10 +143,8 @@ export const withRoom = async <Result>(
     failure = thrown;
     throw thrown;
   } finally {
-    await reservation?.then(
-      (end) => end(failure),
-      () => {},
-    );
+    await reserving?.catch(() => {});
+    for (const end of ends) await end(failure);
   }
 };
 
