@@ -67,7 +67,13 @@ const headersOf = async (
         Object.entries(headers).filter(([name]) => !ownersHeader.test(name.replaceAll('_', '-'))),
       );
 
-const versioningHeader = /^x-(versions-enabled|(remove-)?(versions|history)-location)$/;
+/** By the action that does the same in S3. */
+const settingHeaders: Readonly<Record<string, RegExp>> = {
+  's3:PutBucketAcl': /^x-(remove-)?container-(read|write)$/,
+  's3:PutBucketVersioning': /^x-(versions-enabled|(remove-)?(versions|history)-location)$/,
+  's3:PutBucketCORS': /^x-(remove-)?container-meta-access-control-/,
+  's3:PutBucketWebsite': /^x-(remove-)?container-meta-web-/,
+};
 
 /** A bucket policy can deny the settings that S3 has too. It allows none: that would open all the others. */
 const authorizeChange = async (
@@ -76,10 +82,10 @@ const authorizeChange = async (
   { headers }: Ask,
 ): Promise<void> => {
   await authorize(context, 'writeContainer', path, caller);
-  const actions = [
-    ...(headersSet(headers, 'read') || headersSet(headers, 'write') ? ['s3:PutBucketAcl'] : []),
-    ...(Object.keys(headers).some((name) => versioningHeader.test(name)) ? ['s3:PutBucketVersioning'] : []),
-  ];
+  const names = Object.keys(headers).map((name) => name.replaceAll('_', '-'));
+  const actions = Object.entries(settingHeaders).flatMap(([action, pattern]) =>
+    names.some((name) => pattern.test(name)) ? [action] : [],
+  );
   if (actions.length === 0) return;
   const row = await context.containers.find(path.project, path.container);
   for (const action of actions) await checkNotDenied(context, action, path, caller, row);

@@ -266,6 +266,8 @@ export const swiftWays = [
   ),
   swift('ListBucketVersions', 'GET /$B?versions'),
   swift('PutBucketAcl', 'POST /$B', { 'x-container-read': '.r:*' }),
+  swift('PutBucketCORS', 'POST /$B', { 'x-container-meta-access-control-allow-origin': '*' }),
+  swift('PutBucketWebsite', 'PUT /$B', { 'x-container-meta-web_index': 'i' }),
   swift('PutBucketVersioning', 'POST /$B', { 'x-versions-enabled': 'true' }),
   swift('DeleteBucket', 'DELETE /$B', {}, { isEmpty: true }),
   swift('DeleteBucket', 'POST ?bulk-delete', {}, { body: '/$B', isEmpty: true }),
