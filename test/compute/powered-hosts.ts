@@ -3,7 +3,7 @@ import { ShoalError } from '../../proto/error.ts';
 import { fakeRuntime } from '../fake/http.ts';
 import { fakeHypervisor } from '../fake/hypervisor.ts';
 import { startCloud } from './cloud.ts';
-import { openTime } from './model/time.ts';
+import { openTime } from './time.ts';
 
 const headers = { 'openstack-api-version': 'compute 2.80' };
 const cpus = 2;

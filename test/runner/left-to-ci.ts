@@ -65,7 +65,6 @@ const byReason = {
   'searches at random': [
     'cluster/settings/config-file',
     'compose/small-files',
-    'compute/model/model',
     'disk/equal-bytes',
     'disk/log-padding',
     'disk/model',

@@ -12,6 +12,7 @@ export const testsElsewhere: Readonly<Record<string, readonly string[]>> = {
   compute: [
     'e2e/first-server',
     'sim/bugs/failover',
+    'sim/bugs/servers',
     'e2e/guest-agent',
     'automation/',
     'kubernetes/cluster-api',

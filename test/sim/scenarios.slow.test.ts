@@ -17,6 +17,7 @@ for (const name of [
   'disks',
   'backups',
   'failover',
+  'servers',
 ])
   test.serial(`simulator: the agent passes a seed of the scenario ${name}`, async (t) => {
     t.is((await runSeed(scenarioOf(name), 1)).violation, undefined);

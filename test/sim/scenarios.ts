@@ -20,6 +20,7 @@ import { registerScenario } from './scenario/register.ts';
 import { ringScenario } from './scenario/ring.ts';
 import { rosterScenario } from './scenario/roster.ts';
 import { rowsScenario } from './scenario/rows.ts';
+import { serversScenario } from './scenario/servers.ts';
 import { sitesScenario } from './scenario/sites.ts';
 import { splitScenario } from './scenario/split.ts';
 import { watchScenario } from './scenario/watch.ts';
@@ -50,6 +51,7 @@ export const scenarios: readonly Scenario[] = [
   backupsScenario(),
   outageScenario(),
   cloudScenario(),
+  serversScenario(),
   sitesScenario(),
 ];
 

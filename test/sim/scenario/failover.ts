@@ -9,6 +9,7 @@ import { untilIn } from '../until.ts';
 import { type Cloud, check, runCloud } from '../whole/cloud.ts';
 import { harm, startFaults } from '../whole/faults.ts';
 import { openLateRenewal } from '../whole/late-renewal.ts';
+import { claimCount } from '../whole/laws/claims.ts';
 import { watchMemory } from '../whole/laws/once.ts';
 import { untilServersWrite } from '../whole/laws/status.ts';
 import { buildSite } from '../whole/prepare.ts';
@@ -64,15 +65,6 @@ const flawOf = async (cloud: Cloud, id: string) => {
   if (cloud.site.boxes.filter(({ machines }) => machines.has(id)).length > 1) return 'it has left a copy';
   const { ports } = await read(cloud, admin, `${network}/ports?device_id=${id}`);
   return ports.some((port) => port['binding:host_id'] !== host) && 'its port is elsewhere';
-};
-
-/** Each host counts its claims as servers. */
-const hasStrayClaim = async (cloud: Cloud, ids: string[]) => {
-  const headers = { 'openstack-api-version': 'compute 2.87' };
-  const { json } = await cloud.site.call(admin, 'GET', `${compute}/os-hypervisors/statistics`, undefined, {
-    headers,
-  });
-  return json?.hypervisor_statistics?.running_vms !== ids.length && 'a server has left a claim';
 };
 
 const loseHost = async (cloud: Cloud, victim, ids: string[]) => {
@@ -150,7 +142,8 @@ export const failoverScenario = (plant = (_cloud: Cloud) => {}, focus: FailoverF
       await working;
 
       const isSettled = async (saw) => {
-        const flaws = await Promise.all([...ids.map((id) => flawOf(cloud, id)), hasStrayClaim(cloud, ids)]);
+        const flaws = await Promise.all(ids.map((id) => flawOf(cloud, id)));
+        if ((await claimCount(cloud)) !== ids.length) flaws.push('a server has left a claim');
         saw(flaws);
         return !flaws.some(Boolean);
       };

@@ -1,6 +1,6 @@
 /** Time that jumps from one timer to the next, as soon as the process has nothing else to do. */
 import { setImmediate as turn } from 'node:timers/promises';
-import { eventQueue } from '../../sim/event-queue.ts';
+import { eventQueue } from '../sim/event-queue.ts';
 
 const startMs = Date.UTC(2030, 0, 1);
 

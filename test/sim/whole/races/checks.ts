@@ -1,6 +1,8 @@
 /** What must hold once the cloud has come to rest. Each check throws. */
 import assert from 'node:assert/strict';
-import { disksOf, pluggedDisksOf } from '../../../agent/compute/record/disks.ts';
+import { disksOf, pluggedDisksOf } from '../../../../agent/compute/record/disks.ts';
+import { claimCount } from '../laws/claims.ts';
+import { stored } from './clients.ts';
 import { possibleValues } from './model.ts';
 import { serverPath } from './requests.ts';
 
@@ -14,12 +16,12 @@ const powers = {
 const sorted = (items) => [...items].sort();
 
 /** Gives each accepted request the outcome of its instance action. Returns the actions that have not ended. */
-export const readOutcomes = async ({ world }, server) => {
+export const readOutcomes = async (run, server) => {
   const path = `${serverPath(server.id)}/os-instance-actions`;
   const open = [];
-  for (const { request_id: id, action, message } of (await world.ok('GET', path)).instanceActions) {
+  for (const { request_id: id, action, message } of (await run.read(path)).instanceActions) {
     if (server.ended.has(id)) continue;
-    const [event] = (await world.ok('GET', `${path}/${id}`)).instanceAction.events;
+    const [event] = (await run.read(`${path}/${id}`)).instanceAction.events;
     if (event.result === null) open.push(`${action} ${id}`);
     else server.ended.add(id);
     if (event.result !== 'Error') continue;
@@ -33,7 +35,7 @@ export const readOutcomes = async ({ world }, server) => {
   return open;
 };
 
-const portsOf = async ({ world }, id) => (await world.ok('GET', `/network/v2.0/ports?device_id=${id}`)).ports;
+const portsOf = async (run, id) => (await run.read(`/network/v2.0/ports?device_id=${id}`)).ports;
 
 /** No accepted change was undone, and no refused or failed one took effect. */
 export const checkFacts = async (run, { id, requests, initial, hasFailed }, shown) => {
@@ -62,22 +64,19 @@ export const checkFacts = async (run, { id, requests, initial, hasFailed }, show
 };
 
 /** The machine, Block Storage and the Network API agree with what Compute shows. */
-export const checkMachine = async (run, shown) => {
+export const checkMachine = async (run, shown, record) => {
   const { id, status } = shown;
-  const { world } = run;
-  const record = await world.cloud.records.servers.get('p-admin', id);
   const ports = await portsOf(run, id);
   const hostName = shown['OS-EXT-SRV-ATTR:host'];
-  const holders = world.hosts.filter(({ machines }) => machines.has(id));
-  const strays = holders.filter(({ name, agent }) => name !== hostName && agent.id !== record.move?.source);
+  const holders = run.cloud.boxes.filter(({ machines }) => machines.has(id));
+  const strays = holders.filter(({ name, hostId }) => name !== hostName && hostId !== record.move?.source);
   assert.deepEqual(
     strays.map(({ name }) => name),
     [],
     `other hosts have a machine of ${id}`,
   );
   for (const volume of shown['os-extended-volumes:volumes_attached']) {
-    const { status: volumeStatus, attachments } = (await world.ok('GET', `/volume/v3/volumes/${volume.id}`))
-      .volume;
+    const { status: volumeStatus, attachments } = (await run.read(`/volume/v3/volumes/${volume.id}`)).volume;
     assert.deepEqual(
       [volumeStatus, attachments[0]?.server_id],
       ['in-use', id],
@@ -105,9 +104,9 @@ export const checkMachine = async (run, shown) => {
 };
 
 /** A snapshot that succeeded has its bytes, and one that failed has left no image. */
-export const checkImages = async ({ world }, { requests }) => {
+export const checkImages = async (run, { requests }) => {
   for (const { imageId, outcome } of requests.filter((request) => request.imageId)) {
-    const status = (await world.cloud.images.find(imageId))?.status;
+    const status = (await run.read(`/image/v2/images/${imageId}`))?.status;
     // A deletion may come between the last byte and the end of the task.
     assert.ok(
       status === 'active' || (outcome !== 'done' && !status),
@@ -116,40 +115,18 @@ export const checkImages = async ({ world }, { requests }) => {
   }
 };
 
-/** After all servers are deleted. */
-export const checkNothingLeft = async (run) => {
-  const { world, servers } = run;
-  const { cloud } = world;
-  for (const { name, machines, agent } of world.hosts) {
-    assert.deepEqual([...machines.keys()], [], `the machines of ${name}`);
-    assert.equal(agent.compute.vitals().machines, 0, `the claims of ${name}`);
-    assert.deepEqual(cloud.disks.onHost(agent.id).exports(), [], `the exports of ${name}`);
-    assert.deepEqual(
-      (await cloud.records.byHost.range(agent.id, { limit: 9 })).entries,
-      [],
-      `the rows of ${name}`,
-    );
-  }
-  const { absolute } = (await world.ok('GET', '/compute/v2.1/limits')).limits;
-  assert.deepEqual([absolute.totalInstancesUsed, absolute.totalCoresUsed, absolute.totalRAMUsed], [0, 0, 0]);
-  assert.deepEqual(
-    await cloud.tables.registers({ name: 'compute-ledger' }).get('p-admin', 'servers'),
-    [],
-    'the ledger',
-  );
-
-  const { ports } = await world.ok('GET', '/network/v2.0/ports');
+/** After all servers are deleted, just what their user has made is left. `checkTidy` then deletes that. */
+export const checkLeft = async (run) => {
+  const { servers } = run;
+  assert.equal(await claimCount(run.cloud), 0, 'the claims');
+  assert.deepEqual(await stored(run, 'compute-ledger', 'servers'), [], 'the ledger');
+  const { ports } = await run.read('/network/v2.0/ports');
   const own = ports.filter(({ device_owner }) => !device_owner.startsWith('network:'));
   assert.deepEqual(sorted(own.map(({ id, device_id }) => id + device_id)), sorted(run.portIds), 'the ports');
 
-  const { volumes } = await world.ok('GET', '/volume/v3/volumes/detail');
-  const { snapshots } = await world.ok('GET', '/volume/v3/snapshots');
+  const { volumes } = await run.read('/volume/v3/volumes/detail');
+  const { snapshots } = await run.read('/volume/v3/snapshots');
   for (const { id, status } of volumes) assert.equal(status, 'available', `volume ${id}`);
-  assert.equal(
-    cloud.disks.stored().length,
-    volumes.length + snapshots.length,
-    `disks: ${cloud.disks.stored()}`,
-  );
   for (const id of run.volumeIds) {
     const fates = servers.map(({ requests }) => ({
       has: possibleValues(`has ${id}`, false, requests),
@@ -164,7 +141,7 @@ export const checkNothingLeft = async (run) => {
       `volume ${id} was to go`,
     );
   }
-  const left = (await cloud.images.list()).filter(
+  const left = (await run.read('/image/v2/images?limit=1000')).images.filter(
     ({ name, status }) => status !== 'active' || /-shelved$/.test(name),
   );
   if (!run.hasLostRequest)
