@@ -32,6 +32,7 @@ const byReason = {
     'sim/whole/sites',
     'sim/whole/unlock',
   ],
+  'the compiler': ['conform/members'],
   'many child processes': [
     'agents/loop-disk',
     'chunk/kill',

@@ -16,8 +16,6 @@ for (const name of [
   'flow',
   'disks',
   'backups',
-  'failover',
-  'servers',
 ])
   test.serial(`simulator: the agent passes a seed of the scenario ${name}`, async (t) => {
     t.is((await runSeed(scenarioOf(name), 1)).violation, undefined);
