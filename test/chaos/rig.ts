@@ -10,7 +10,7 @@ import { namespacesMissing, openLoopback, openNamespaces } from './network.ts';
 import { openTown, type TownSettings } from './town.ts';
 
 export interface RigOptions
-  extends Pick<TownSettings, 'hosts' | 'fileSystems' | 'hasClocks' | 'hasProvider' | 'release'> {
+  extends Pick<TownSettings, 'hosts' | 'zones' | 'fileSystems' | 'hasClocks' | 'hasProvider' | 'release'> {
   readonly seed: number;
   /** Ends the run early, without a verdict. */
   readonly signal?: AbortSignal;

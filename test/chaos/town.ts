@@ -38,6 +38,8 @@ export interface Town {
 export interface TownSettings {
   readonly directory: string;
   readonly hosts: number;
+  /** Of the hosts, in the order in which they join. Default: each has its own. */
+  readonly zones?: readonly string[];
   readonly capacityBytes: number;
   /** Host 2 gets a disk of its own of this size. */
   readonly diskBytes: number | undefined;
@@ -81,7 +83,7 @@ export const openTown = async (
       {
         index,
         place: await network.addHost(index),
-        zone: `z${index}`,
+        zone: settings.zones?.[index - 1] ?? `z${index}`,
         directory: settings.directory,
         capacityBytes: settings.capacityBytes,
         diskBytes: fileSystems || index === 2 ? settings.diskBytes : undefined,
