@@ -141,7 +141,10 @@ export const cloudScenario = ({
       const visiting = cloud.visitors && cloud.spawn(checkVisitors(cloud));
       if (cloud.company) await Promise.all([checkPeople(cloud), checkSyslog(cloud)]);
 
-      const isExcused = ({ code }) => isAboutShape(site, code) || /^(BACKUP|DRILL)_/.test(code);
+      const isExcused = ({ code }) =>
+        isAboutShape(site, code) ||
+        /^(BACKUP|DRILL)_/.test(code) ||
+        (code === 'ZONE_AT_RISK' && !hasThreeRooms(site));
       const { details } = await site.untilGreen(isExcused);
       const ids = await untilServersWrite(cloud);
       await visiting;

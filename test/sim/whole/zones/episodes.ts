@@ -2,7 +2,7 @@
  * The laws Any zone and Plain removal.
  *
  *   green -> [ another room is down, and returns -> green ] -> cut off -> destroyed -> join -> remove
- *   green -> another room is down -> cut off -> off, and the other returns -> remove -> the rest return
+ *   green -> a room and more are cut off -> they lose power -> remove -> the rest return
  */
 import { minuteMs, secondMs } from '../../../../proto/units.ts';
 import { unlocksWith } from '../../../fake/unlock.ts';
@@ -16,12 +16,22 @@ import { isOk } from '../site.ts';
 import { offerDevices } from '../workload/devices.ts';
 import { hostOf } from '../workload/servers.ts';
 import { addDisks, serveInside, untilFree, uploadThrough } from './load.ts';
-import { cutPower, cutUplink, destroy, drawCutMs, drawRoom, nameOf, roomsOf } from './rooms.ts';
+import { cutPower, cutUplink, destroy, drawCutMs, drawRoom, nameOf, roomOf, roomsOf } from './rooms.ts';
 
 const law = 'Any zone';
 const outside = ({ boxes }, room: Box[]): Box[] => boxes.filter((box) => !room.includes(box));
-const saidBy = ({ details, advice = [] }) => [...details, ...advice];
-const isAboutRoom = ({ code }) => /NO_ROOM/.test(code);
+const isAboutRoom = ({ code }) => ['ZONE_NO_ROOM', 'FAILOVER_NO_ROOM'].includes(code);
+
+/** What health has said of this room, or of a host in it. */
+const warningsOf = ({ details, advice = [] }, room: Box[]) => {
+  const isNamed = ({ subject, text }) =>
+    text.includes(`zone ${roomOf(room[0])} `) || room.some(({ name }) => name === subject.name);
+  const named = [...details, ...advice].filter(isNamed);
+  return {
+    mayNotFit: named.some(isAboutRoom),
+    mayLock: named.some(({ code }) => code === 'ZONE_NEEDED_TO_UNLOCK'),
+  };
+};
 
 /** Resolves with the first answer that is green, whichever host gives it. */
 const firstGreen = async (cloud, isExcused) => {
@@ -35,13 +45,14 @@ const firstGreen = async (cloud, isExcused) => {
 /** Leaves the hosts outside `room` memory for their own servers, and for one more at most. */
 const fillOthers = async (cloud, random, room: Box[]) => {
   const { site } = cloud;
+  // The load reports of the newest servers are still under way.
+  await cloud.sleep(15 * secondMs);
   const { hosts } = (await site.operate('GET', '/hosts')).json;
   const roomy = random.chance(0.5) && random.pick(outside(site, room));
   for (const box of outside(site, room)) {
     const { memoryClaimedMiB } = hosts.find(({ name }) => name === box.name).vitals;
     await setReserve(cloud, box, 131_072 - memoryClaimedMiB - (box === roomy ? 400 : 0));
   }
-  cloud.world.fault('[full rooms]');
 };
 
 const setReserve = async (cloud, box: Box, reservedMemoryMiB?: number) => {
@@ -112,10 +123,10 @@ const burn = async (cloud, random, room: Box[], isExcused, { episode, isIdle }) 
   if (outage) await cloud.sleep(random.chance(0.05) ? 11 * minuteMs : random.pick([0, 40]) * secondMs);
   if (outage) outage.end();
   const health = await firstGreen(cloud, (found) => isExcused(found) || isAboutRoom(found));
-  world.tell('health is green, and says', JSON.stringify(saidBy(health).map(({ text }) => text)));
-  const mayNotFit = saidBy(health).some(isAboutRoom);
+  const { mayNotFit, mayLock } = warningsOf(health, room);
+  world.tell('health is green, apart from', JSON.stringify(health.findings));
+  if (mayNotFit) world.fault('[no room, as health has said]');
   const fitting = ids.filter((id) => !mayNotFit || outside(site, room).includes(hostOf(cloud, id)));
-  const mayLock = saidBy(health).some(({ code, text }) => /unlock|locked/i.test(code + text));
 
   await cutOff(cloud, random, room, () => destroy(cloud, room));
   for (const box of site.boxes)
@@ -183,8 +194,10 @@ export const loseRoom = async (cloud, random, isExcused, focus) => {
   const plan = { episode: random.pick(episodes), isIdle: random.chance(0.4), ...focus };
   await addDisks(cloud, random);
   await cloud.site.untilGreen(isExcused);
-  const room = drawRoom(random, roomsOf(cloud.site));
-  const sizes = roomsOf(cloud.site).map(({ length }) => length);
+  const rooms = roomsOf(cloud.site).sort((a, b) => b.length - a.length);
+  // With a large room, the writer would mostly take the roster's majority along, and no removal could succeed.
+  const room = plan.episode === 'writer' ? rooms.at(-1) : drawRoom(random, rooms);
+  const sizes = rooms.map(({ length }) => length);
   cloud.world.tell('rooms:', sizes.join('+'), JSON.stringify(plan), nameOf(room), room.length);
   cloud.world.fault(`[lose a room: ${plan.episode}]`);
   if (['two rooms', 'writer'].includes(plan.episode))

@@ -36,7 +36,7 @@ export const drawRooms = (random, sizes = random.pick(roomSizes)) => {
 };
 
 /** A host without a zone is a room of its own. */
-const roomOf = ({ zone, name }: Box): string => zone?.split('/')[0] ?? name;
+export const roomOf = ({ zone, name }: Box): string => zone?.split('/')[0] ?? name;
 export const roomsOf = ({ boxes }): Box[][] => [...Map.groupBy(boxes, roomOf).values()];
 export const hasThreeRooms = (site): boolean =>
   roomsOf(site).filter((room) => room.some(({ stores }) => stores)).length >= 3;
