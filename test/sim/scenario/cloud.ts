@@ -86,7 +86,7 @@ export const cloudScenario = ({
   deviceShare = 0.25,
   overlayShare = 0.25,
   unlockShare = 0.25,
-  zoneShare = 0,
+  zoneShare = 0.25,
   zoneFocus = {},
 } = {}): Scenario => ({
   name: 'cloud',
