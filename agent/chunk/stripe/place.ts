@@ -45,7 +45,7 @@ export interface StripeRing extends Ring {
   dueOf(stripe: ChunkId, host: HostId): number[];
   /** The same for all stripes of a partition. */
   dueIn(partition: number, host: HostId): number[];
-  /** Hosts that should hold the fragment in some live version, newest first. */
+  /** Hosts that should hold the fragment in some live version, newest first. None that was removed by force: nobody waits for those. */
   holders(stripe: ChunkId, index: number): HostId[];
 }
 
@@ -109,7 +109,10 @@ export const stripeRing = (ring: Ring): StripeRing => {
     holders: (stripe, index) => [
       ...new Set(
         (split(partitionOf(stripe))?.wide ?? [])
-          .flatMap(({ owners }) => owners[index % owners.length] ?? [])
+          .flatMap(({ owners, gone }) => {
+            const host = owners[index % owners.length];
+            return host && !gone.includes(host) ? host : [];
+          })
           .reverse(),
       ),
     ],
