@@ -32,7 +32,7 @@ import { nameList, plural, spanText, withHostNames } from './wording.ts';
 
 /** What the host that is asked knows by itself. */
 export interface Facts extends Partial<UpkeepFacts> {
-  readonly quorums: readonly Quorum[];
+  quorumsAmong(states: HostStates): readonly Quorum[];
   /** Time since the newest layout was agreed. */
   readonly settlesForMs: number;
   /** Hosts whose membership has expired, but which the live layouts still need. */
@@ -206,8 +206,9 @@ export const healthOf = async (
   const unlocks = [...states].flatMap(([host, state]) =>
     state?.unlockPeers ? unlockQuorum(host, state.unlockPeers) : [],
   );
-  const without = lossOf([...facts.quorums, ...unlocks], stranded);
-  const view: View = { ...facts, members, layout, states, zones, without, nameOf };
+  const quorums = [...facts.quorumsAmong(states), ...unlocks];
+  const without = lossOf(quorums, stranded);
+  const view: View = { ...facts, members, layout, states, zones, quorums, without, nameOf };
   const heard = known(states).flatMap((state) => state.heard ?? []);
   const all = members.list().map((member) => asHeard(member, heard));
   const clusterWide = [

@@ -1,6 +1,7 @@
 /** What each host still has to do: it alone knows. Whoever is asked for the whole asks all that can be reached. */
 import type { CheckResult } from '../../proto/finding.ts';
 import type { HostId } from '../../proto/ids.ts';
+import { type Code, codeName, codes } from '../../proto/policy.ts';
 import type { Members } from '../membership/port.ts';
 import type { Rpc } from '../peer/port.ts';
 import type { Voters } from '../register/voters.ts';
@@ -40,6 +41,8 @@ export interface HostState {
   readonly disksFull?: readonly string[];
   /** Erasure codes that want more hosts than there are. Absent: an agent that knows of none. */
   readonly codesCrowded?: readonly string[];
+  /** The erasure codes of the fragments that it has. Older agents send none. */
+  readonly codes?: readonly string[];
   /** Servers that have room on it. Absent: an agent that does not say. */
   readonly servers?: number;
   /** The fastest of its last synced writes of metadata. null: it has just started. Older agents send none. */
@@ -145,6 +148,7 @@ const isState = (value: unknown): value is HostState =>
   (value.servers === undefined || Number.isFinite(value.servers)) &&
   (value.disksFull === undefined || isTexts(value.disksFull)) &&
   (value.codesCrowded === undefined || isTexts(value.codesCrowded)) &&
+  (value.codes === undefined || isTexts(value.codes)) &&
   (value.heard === undefined || isTexts(value.heard)) &&
   (value.unlockPeers === undefined || isVoters(value.unlockPeers)) &&
   (value.findings === undefined || isTexts(value.findings)) &&
@@ -177,4 +181,16 @@ export const movingOf = (states: HostStates): Moving | null => {
     bytesLeft: all.reduce((sum, { bytesLeft }) => sum + bytesLeft, 0),
     secondsLeft: seconds.includes(null) ? null : Math.max(...seconds.map(Number)),
   };
+};
+
+/** A host with little or no storage may have no fragment of a code that the others use. */
+export const codesAmong = (
+  own: readonly { readonly name: string }[],
+  states: HostStates = new Map(),
+): (Code & { readonly name: string })[] => {
+  const names = new Set([
+    ...own.map(({ name }) => name),
+    ...known(states).flatMap((state) => state.codes ?? []),
+  ]);
+  return codes.map((code) => ({ ...code, name: codeName(code) })).filter(({ name }) => names.has(name));
 };

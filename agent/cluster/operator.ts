@@ -25,16 +25,15 @@ export const serveOperator = (parts: OperatorParts): HostParts['askHealth'] => {
   const { http, members, layout, roster } = parts;
   const facts = (): Facts => {
     const [newest] = layout.history();
-    const quorums = parts.quorums();
     const rostered = roster.list().map(({ hostId }) => hostId);
     return {
       ...upkeepFacts(parts),
-      quorums,
+      quorumsAmong: parts.quorums,
       settlesForMs: newest ? Math.max(0, parts.clock.wallMs() - newest.atMs) : 0,
       overstaying: rostered.filter(roster.isOver).map((hostId) => ({
         hostId,
         why:
-          whyNeeded(lossOf(quorums), hostId, (host) => !rostered.includes(host)) ??
+          whyNeeded(lossOf(parts.quorums()), hostId, (host) => !rostered.includes(host)) ??
           (members.list().every((other) => members.isReachable(other.hostId))
             ? 'its removal is under way'
             : 'it may have writes that only hosts which are down have too'),

@@ -5,7 +5,7 @@ import type { WaitingLogs } from '../disk/log/waiting-logs.ts';
 import type { Members } from '../membership/port.ts';
 import type { Timers } from '../runtime/ports.ts';
 import type { ReadOptions } from '../table/port.ts';
-import { askStates, type StateOf } from './host-state.ts';
+import { askStates, type HostStates, type StateOf } from './host-state.ts';
 import { type FindUsers, orAnyCopy } from './loss/disk-users.ts';
 import { quorumsText } from './loss/loss-text.ts';
 import { lacksData } from './loss/present-failure.ts';
@@ -21,14 +21,19 @@ export interface HazardParts {
   readonly health: StateOf & { readonly askRoom: AskRoom };
   readonly disks: Pick<WaitingLogs, 'openLogs'>;
   readonly findUsers: FindUsers;
-  quorums(): readonly Quorum[];
+  quorums(states?: HostStates): readonly Quorum[];
 }
 
 export interface LastCopies {
-  /** A sentence. It lists only the first volumes and servers. */
+  /** A sentence. It counts the disks, and `volumesAndServers` names them. */
   readonly text: string;
   readonly volumesAndServers: readonly string[];
 }
+
+export const lastCopiesSentences = ({ text, volumesAndServers }: LastCopies): string[] => [
+  text,
+  ...volumesAndServers.map((name) => `At stake are the last flushed writes to ${name}`),
+];
 
 /** Undefined if the other hosts have every acknowledged write. Throws QUORUM_MISSED. */
 export const findLastCopies = async (
@@ -37,7 +42,7 @@ export const findLastCopies = async (
   options?: ReadOptions,
 ): Promise<LastCopies | undefined> => {
   const [states, logs] = await Promise.all([askStates(health, members), disks.openLogs(options)]);
-  const all = [...quorums(), ...logs.map(logQuorum)];
+  const all = [...quorums(states), ...logs.map(logQuorum)];
   const isDown: IsAway = (host) => lacksData({ members, states }, host);
   const lost = lastCopiesOn(lossOf(all), hostId, isDown);
   if (lost.length === 0) return undefined;
@@ -50,10 +55,17 @@ export const findLastCopies = async (
   const holders = [nameOf(hostId), ...(others.length > 0 ? [nameList(others.map(nameOf))] : [])].join(
     ' and ',
   );
-  const what = quorumsText(lost, all, (diskId) => users.get(diskId)?.text ?? diskId);
+  const [stripes, partitions] = [ofKind(lost, 'stripe'), ofKind(lost, 'partition')];
+  const written = [quorumsText(partitions, all), users.size > 0 && plural(users.size, 'disk')].filter(
+    Boolean,
+  );
+  const what = [
+    written.length > 0 && `the last acknowledged and flushed writes to ${written.join(' and ')}`,
+    stripes.length > 0 && `enough fragments to read ${quorumsText(stripes, all)}`,
+  ];
   return {
-    text: `Only ${holders} may have the last acknowledged and flushed writes to ${what}`,
-    volumesAndServers: [...users.values()].map(({ text }) => text).sort(),
+    text: `Only ${holders} may have ${what.filter(Boolean).join(', and ')}`,
+    volumesAndServers: [...new Set([...users.values()].map(({ text }) => text))].sort(),
   };
 };
 
@@ -70,7 +82,7 @@ export const removalHazards = async (parts: HazardParts, hostId: HostId): Promis
   const { members, health } = parts;
   if (members.list().some((member) => lacksData({ members, states: new Map() }, member.hostId))) {
     const last = await tellLastCopies(parts, hostId);
-    return last ? [last.text] : [];
+    return last ? lastCopiesSentences(last) : [];
   }
   if (!members.get(hostId)?.vitals?.machines) return [];
   try {

@@ -11,7 +11,7 @@ import { findHost } from './find-host.ts';
 import { quorumWaitMs } from './loss/disk-users.ts';
 import { whyNeeded } from './loss/spare.ts';
 import { type IsAway, lossOf } from './loss/without.ts';
-import { findLastCopies, type HazardParts, tellLastCopies } from './removal-hazards.ts';
+import { findLastCopies, type HazardParts, lastCopiesSentences, tellLastCopies } from './removal-hazards.ts';
 import { plural, shortList } from './wording.ts';
 
 export interface RemovalParts extends HazardParts {
@@ -27,23 +27,11 @@ interface Removed {
   readonly hostId: HostId;
   readonly mayLose?: string;
   readonly lastWritesOf?: readonly string[];
-  readonly abandonedServers?: readonly string[];
+  readonly abandonedServer?: readonly string[];
 }
 
 /** How long a removal waits for a drained host to hand over its replica, before it asks to be repeated. */
 const [releaseLooksMax, releaseLookMs] = [40, 500];
-
-/** A journal event that is too long loses all its detail. */
-const recordedCharsMax = 3_000;
-
-const forJournal = (items: readonly string[]): string[] => {
-  let chars = 0;
-  const first = items.filter(({ length }) => {
-    chars += length;
-    return chars <= recordedCharsMax;
-  });
-  return first.length < items.length ? [...first, `and ${items.length - first.length} more`] : first;
-};
 
 const serverText = ({ name, id }: HostServer): string => `${JSON.stringify(name)} (${id})`;
 
@@ -51,7 +39,7 @@ const serverText = ({ name, id }: HostServer): string => `${JSON.stringify(name)
 const abandonedOn = async (
   parts: RemovalParts,
   hostId: HostId,
-): Promise<Pick<Removed, 'abandonedServers'>> => {
+): Promise<Pick<Removed, 'abandonedServer'>> => {
   const servers = await within(parts, quorumWaitMs, parts.serversOn(hostId), () => []).catch(
     (error: unknown) => {
       if (!isTransient(error)) throw error;
@@ -59,7 +47,7 @@ const abandonedOn = async (
     },
   );
   const local = servers.filter(({ isMovable }) => !isMovable).map(serverText);
-  return local.length > 0 ? { abandonedServers: forJournal(local) } : {};
+  return local.length > 0 ? { abandonedServer: local } : {};
 };
 
 const refuseIfItHasServers = async ({ serversOn }: RemovalParts, { hostId, name }: Member): Promise<void> => {
@@ -96,23 +84,34 @@ const refuseDuringMaintenance = (
     );
 };
 
-/** With the host cut off, the live layouts could never be followed, nor their rows be read. */
-const refuseIfNeeded = (
+const needOf = (
   { quorums, maintenance }: RemovalParts,
-  { hostId, name }: Member,
+  hostId: HostId,
   isRemoved: IsAway,
-): void => {
-  const isAway: IsAway = (host) => isRemoved(host) || host === maintenance.current()?.hostId;
-  const why = whyNeeded(lossOf(quorums()), hostId, isAway);
+): string | undefined =>
+  whyNeeded(lossOf(quorums()), hostId, (host) => isRemoved(host) || host === maintenance.current()?.hostId);
+
+/** With the host cut off, the live layouts could never be followed, nor their rows be read. */
+const refuseIfNeeded = (parts: RemovalParts, { hostId, name }: Member, isRemoved: IsAway): void => {
+  const why = needOf(parts, hostId, isRemoved);
+  const remedy = parts.members.isReachable(hostId) ? 'Drain it first' : 'Start it, and drain it';
   if (why)
     throw new ShoalError(
       'CONFLICT',
-      `Cannot remove host ${name}: ${why}. Drain it first with "shoal host drain ${name} --wait", or use --force if it is lost for good`,
+      `Cannot remove host ${name}: ${why}. ${remedy} with "shoal host drain ${name} --wait", or use --force if it is lost for good`,
     );
 };
 
-const refuseIfItHasLastCopies = async (parts: RemovalParts, { hostId, name }: Member): Promise<void> => {
-  const last = await findLastCopies(parts, hostId).catch((cause: unknown) => {
+/** A host that the layout needs is refused anyway, often for lack of a quorum. Any copy will then do to name what it has. */
+const refuseIfItHasLastCopies = async (
+  parts: RemovalParts,
+  member: Member,
+  isRemoved: IsAway,
+): Promise<void> => {
+  const { hostId, name } = member;
+  const isNeeded = needOf(parts, hostId, isRemoved) !== undefined;
+  if (parts.members.isReachable(hostId)) refuseIfNeeded(parts, member, isRemoved);
+  const last = await (isNeeded ? tellLastCopies : findLastCopies)(parts, hostId).catch((cause: unknown) => {
     if (!isTransient(cause)) throw cause;
     throw new ShoalError(
       asShoalError(cause).code,
@@ -123,7 +122,7 @@ const refuseIfItHasLastCopies = async (parts: RemovalParts, { hostId, name }: Me
   if (last)
     throw new ShoalError(
       'CONFLICT',
-      `Cannot remove host ${name}. ${last.text}. Start the hosts that are down, or use --force to give those writes up`,
+      `Cannot remove host ${name}. ${lastCopiesSentences(last).join('.\n')}.\nStart the hosts that are down, or use --force to give that up`,
     );
 };
 
@@ -163,8 +162,9 @@ export const removeHost = async (
   if (!abandonServers) await refuseIfItHasServers(parts, member);
   refuseDuringMaintenance(parts, member);
   await releaseReplica(parts, member, by);
-  refuseIfNeeded(parts, member, (host) => !members.get(host));
-  await refuseIfItHasLastCopies(parts, member);
+  const isRemoved: IsAway = (host) => !members.get(host);
+  await refuseIfItHasLastCopies(parts, member, isRemoved);
+  refuseIfNeeded(parts, member, isRemoved);
   const abandoned = abandonServers ? await abandonedOn(parts, hostId) : {};
   // Again, for the roster that the vote is on: another removal may have come first.
   await roster.remove(hostId, { check: (isLeft) => refuseIfNeeded(parts, member, (host) => !isLeft(host)) });
@@ -186,6 +186,6 @@ export const forceHostOut = async (parts: RemovalParts, wanted: string): Promise
   return {
     hostId,
     ...abandoned,
-    ...(last && { mayLose: last.text, lastWritesOf: forJournal(last.volumesAndServers) }),
+    ...(last && { mayLose: last.text, lastWritesOf: last.volumesAndServers }),
   };
 };

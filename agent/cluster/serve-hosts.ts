@@ -116,10 +116,13 @@ export const serveHosts = (parts: HostParts): void => {
     const { host = '' } = request.params;
     const forced = request.query.get('force') === 'true';
     const abandons = request.query.get('abandonServers') === 'true';
-    const { hostId, ...givenUp } = forced
+    const { hostId, mayLose, ...named } = forced
       ? await forceHostOut(parts, host)
       : await removeHost(parts, host, abandons, actorOf(principalOf(request)).userName);
-    request.record('host.remove', hostId, { forced, ...givenUp }, 'accepted');
+    request.record('host.remove', hostId, { forced, ...(mayLose && { mayLose }) }, 'accepted');
+    // One event with all names could be too long, and would then lose its detail.
+    for (const [field, names] of Object.entries(named))
+      for (const name of names) request.record('host.remove.loss', hostId, { [field]: name }, 'accepted');
     return {};
   });
 

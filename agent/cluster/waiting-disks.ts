@@ -125,7 +125,7 @@ export const startWaitingDisks = (parts: DiskParts): DiskHealth => {
     const givenUp = new Set<string>();
     for (const [diskId, { text }] of await disksMeant(parts, request.params.disk ?? '')) {
       const hosts = (await disks.giveUpLog(diskId, nameOf)).map(nameOf);
-      request.record('repair.disk', diskId, { givenUp: hosts.join(', '), lastWritesOf: [text] });
+      request.record('repair.disk', diskId, { givenUp: hosts.join(', '), lastWritesOf: text });
       for (const host of hosts) givenUp.add(host);
     }
     return { body: { givenUp: [...givenUp] } };

@@ -9,7 +9,7 @@ import { serveHostDetails } from '../cluster/host-details.ts';
 import { serveDirectories } from '../cluster/host-directories.ts';
 import { startHostEvents } from '../cluster/host-events.ts';
 import type { MaintenanceParts } from '../cluster/host-maintenance.ts';
-import { serveState } from '../cluster/host-state.ts';
+import { codesAmong, type HostStates, serveState } from '../cluster/host-state.ts';
 import { serveSystem } from '../cluster/host-system.ts';
 import { startHostUsage } from '../cluster/host-usage.ts';
 import { diskUsers } from '../cluster/loss/disk-users.ts';
@@ -84,6 +84,7 @@ export const openOperatorApi = (
     askRoom: openRoomSurvey(runtime, members, compute.surveyRoom),
     state: () => ({
       ...state(),
+      codes: chunks.codesInUse().map(({ name }) => name),
       unlockPeers: unlock.peers(),
       servers: compute.vitals().machines,
       chunkWrites: writeTimes.list(),
@@ -126,7 +127,8 @@ export const openOperatorApi = (
     checkOverlayEncryption: () => requireReadiness({ rpc, members }),
   });
   core.addHealthCheck(() => classFindings(core.classes, Object.keys(core.config.diskClasses ?? {})));
-  const quorums = (): Quorum[] => knownQuorums(ring, roster, chunks.codesInUse());
+  const quorums = (states?: HostStates): Quorum[] =>
+    knownQuorums(ring, roster, codesAmong(chunks.codesInUse(), states));
   const expiry = guardExpiry({ runtime, members, disks, quorums, roster, hostInMaintenance });
   core.closing('expiry', expiry.stop);
   roster.setNeeded(expiry.isNeeded);

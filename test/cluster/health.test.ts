@@ -60,7 +60,7 @@ const health = (
     { rpc, state: () => well } as never,
     members,
     { ...calm, ...layout },
-    { quorums, settlesForMs: 0, overstaying: [], ...facts },
+    { quorumsAmong: () => quorums, settlesForMs: 0, overstaying: [], ...facts },
   );
 };
 const all = (change: Partial<HostState> = {}) => ({ [a]: { ...well, ...change }, [b]: well, [c]: well });
@@ -398,7 +398,7 @@ test('health: a host that cannot write its metadata does not count for a quorum'
 const withLayout = (zones, capacities, replicasWanted = 3) => {
   const ids = zones.map((_, at) => hostId(at + 1));
   const { layout, quorums } = clusterOf(zones, { ids, capacities, replicas: replicasWanted });
-  return health(all(), layout, {}, { quorums });
+  return health(all(), layout, {}, { quorumsAmong: () => quorums });
 };
 const needed = ({ details }) => details.find(({ code }) => code === 'SINGLE_POINT_OF_FAILURE')?.text;
 

@@ -57,7 +57,7 @@ skipIf(test.serial, obstacle)('a disk whose log is on two dead hosts starts at o
   t.truthy(await findingOf('DISK_LOG_UNREACHABLE'));
   t.regex(
     (await shoal('host', 'remove', partner.name)).err,
-    /flushed writes to .*a disk of server "guest".* --force/,
+    /flushed writes to a disk of server "guest".* --force/s,
   );
   const repaired = await shoal(...repair);
   t.is(repaired.status, 0);

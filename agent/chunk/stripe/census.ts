@@ -19,12 +19,18 @@ export interface StripeCensus extends Census {
   gaps(): AsyncIterable<ChunkId>;
   /** Fragments here that no live layout version gives to this host. */
   surplus(): AsyncIterable<{ readonly stripe: ChunkId; readonly index: number }>;
-  /** Of the stripes that the last whole run of `surplus` came by. */
+  /** Of the stripes that the last whole run of `surplus` came by, and of those that were put since it began. */
   codes(): readonly Code[];
 }
 
 export const stripeCensus = (ring: StripeRing, files: StripeFiles): StripeCensus => {
-  let codesSeen: readonly Code[] = [];
+  let codesSeen = new Set<Code>();
+  /** By the run of `surplus` that is under way. */
+  let seen = codesSeen;
+  files.onPut((stripe) => {
+    const code = codeOf(stripe)?.code;
+    if (code) for (const some of [codesSeen, seen]) some.add(code);
+  });
   const perCode = (): number => ring.partitionCount / codes.length;
   const codeIn = (partition: Partition): Code | undefined => codes[Math.floor(partition / perCode())];
   const spanIn = (partition: Partition): Span =>
@@ -85,7 +91,7 @@ export const stripeCensus = (ring: StripeRing, files: StripeFiles): StripeCensus
       }
     },
     async *surplus() {
-      const seen = new Set<Code>();
+      seen = new Set();
       const isEmpty = !(await holdsAny());
       for (let partition = 0; !isEmpty && partition < ring.partitionCount; partition++) {
         const [code, held] = [codeIn(partition), [...(await digestsIn(partition)).keys()]];
@@ -96,8 +102,8 @@ export const stripeCensus = (ring: StripeRing, files: StripeFiles): StripeCensus
         for await (const { stripe, indexes } of stripesIn(partition))
           for (const index of indexes) if (!due.includes(index)) yield { stripe, index };
       }
-      codesSeen = [...seen];
+      codesSeen = seen;
     },
-    codes: () => codesSeen,
+    codes: () => [...codesSeen],
   };
 };

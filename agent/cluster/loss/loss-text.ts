@@ -11,26 +11,18 @@ const partitionsText = (hit: readonly Quorum[], all: readonly Quorum[]): string 
   return `${Math.ceil(100 * Math.max(...shares))}% of the partitions`;
 };
 
-/** A list that can follow "stop" or "the last writes to". `nameOf` names the disk of a log, and a host that is unlocked. */
+/** A list that can follow "stop". It leaves out logs, whose names take a read. `nameOf` names a host that is unlocked. */
 export const quorumsText = (
   hit: readonly Quorum[],
   all: readonly Quorum[],
   nameOf: (id: string) => string = String,
 ): string => {
-  const {
-    partition,
-    stripe = [],
-    log = [],
-    layout,
-    roster,
-    unlock = [],
-  } = Object.groupBy(hit, ({ kind }) => kind);
+  const { partition, stripe = [], layout, roster, unlock = [] } = Object.groupBy(hit, ({ kind }) => kind);
   const named = (some: readonly Quorum[], text: (of: string) => string): string[] =>
     [...new Set(some.map(({ of }) => text(of)))].sort();
   return shortList([
     ...(partition ? [partitionsText(partition, all)] : []),
     ...named(stripe, (code) => `data with erasure code ${code}`),
-    ...named(log, nameOf),
     ...(layout ? ['changes of the layout'] : []),
     ...(roster ? ['joining and removing hosts'] : []),
     ...named(unlock, (host) => `unlocking ${nameOf(host)} at its next boot`),

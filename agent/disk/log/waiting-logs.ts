@@ -76,8 +76,8 @@ export const openWaitingLogs = (
     for (const shard of shards.filter((each) => hosts.leads(each)))
       for await (const record of paced(runtime.timers, records.list(shard), signal)) {
         const { id: diskId, projectId, lastWriter } = record;
-        const awaited = hostsIn(record, 'waitsFor');
-        if (awaited.length > 0 && awaited.every((host) => !hosts.isReachable(host) && !hosts.isRemoved(host)))
+        const awaited = hostsIn(record, 'waitsFor').filter((host) => !hosts.isRemoved(host));
+        if (awaited.length > 0 && !awaited.some(hosts.isReachable))
           found.push({ diskId, projectId, writerId: lastWriter?.id, hosts: awaited });
       }
     return found;

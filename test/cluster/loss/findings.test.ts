@@ -41,7 +41,7 @@ const ask = async (zones, options = {}) => {
   const cluster = clusterOf([...zones], options);
   const { states = {}, askRoom = async () => () => [] } = options;
   const rpc = { request: async (host) => ({ ...well, ...states[host] }) };
-  const facts = { quorums: cluster.quorums, settlesForMs: 0, overstaying: [] };
+  const facts = { quorumsAmong: () => cluster.quorums, settlesForMs: 0, overstaying: [] };
   const { status, details, advice } = await healthOf(
     { rpc, askRoom },
     membersOf(cluster, options),

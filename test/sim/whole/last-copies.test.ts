@@ -5,8 +5,10 @@ import { runSeed } from '../scenario.ts';
 import { runCloud } from './cloud.ts';
 import { harm } from './faults.ts';
 import { buildSite } from './prepare.ts';
+import { admin } from './site.ts';
 import { addTenants } from './tenants.ts';
 import { createVolume, serve } from './workload/volumes.ts';
+import { destroy } from './zones/rooms.ts';
 
 /** The last host serves a volume. `lose` cuts the power of hosts, and waits until they are missed. */
 const withServedVolume = async (t, shapes, work) => {
@@ -62,9 +64,11 @@ test.serial('last copies: a plain removal is refused, and the repair takes the v
       text,
     );
     t.false(text.includes(subject.id));
+    t.is((await operate('DELETE', `/hosts/${writer.name}?force=true`)).status, 204);
+    for (let look = 0; look < 10; look++, await cloud.sleep(secondMs)) t.truthy(await waiting());
     t.is((await operate('POST', `/repair/disks/${volumeId}`)).status, 202);
-    t.like(await detailOf('repair.disk'), { lastWritesOf: [volume] });
-    t.is((await operate('DELETE', `/hosts/${writer.name}`)).status, 204);
+    t.like(await detailOf('repair.disk'), { lastWritesOf: volume });
+    t.is((await operate('DELETE', `/hosts/${third.name}`)).status, 204);
   }),
 );
 
@@ -82,15 +86,40 @@ test.serial('last copies: a host whose membership expires stays until they are s
 );
 
 test.serial('last copies: force names them first and in the journal, also without any quorum', (t) =>
-  withServedVolume(t, [{}, {}, {}], async ({ site, operate, volume, lose, detailOf }) => {
+  withServedVolume(t, [{}, {}, {}], async ({ cloud, site, operate, volume, lose, detailOf }) => {
     const [, second, writer] = site.boxes;
+    const [{ id }] = (await site.call(admin, 'GET', '/identity/v3/projects?name=admin')).json.projects;
+    const container = `/object-store/v1/AUTH_${id}/coded`;
+    await site.call(admin, 'PUT', container, undefined, { headers: { 'x-storage-policy': 'ec-2-1' } });
+    const content = Array.from({ length: 60_000 }, () => cloud.world.random.int(1e9)).join();
+    t.is((await site.call(admin, 'PUT', `${container}/key`, content)).status, 201);
     await lose(second, writer);
-    const [told] = (await operate('GET', `/hosts/${writer.name}`)).json.host.removalCosts;
+    const { removalCosts } = (await operate('GET', `/hosts/${writer.name}`)).json.host;
+    const [told, named] = removalCosts;
     t.is(
       told,
-      `Only a3 and a2 may have the last acknowledged and flushed writes to 100% of the partitions, ${volume}`,
+      'Only a3 and a2 may have the last acknowledged and flushed writes to 100% of the partitions and 1 disk, ' +
+        'and enough fragments to read data with erasure code ec-2-1',
     );
+    t.is(named, `At stake are the last flushed writes to ${volume}`);
     t.is((await operate('DELETE', `/hosts/${writer.name}?force=true`)).status, 204);
-    t.like(await detailOf('host.remove'), { forced: true, mayLose: told, lastWritesOf: [volume] });
+    t.like(await detailOf('host.remove'), { forced: true, mayLose: told });
+    t.like(await detailOf('host.remove.loss'), { lastWritesOf: volume });
+
+    t.true(
+      (await operate('DELETE', `/hosts/${second.name}?abandonServers=true`)).json.error.message.includes(
+        volume,
+      ),
+    );
+
+    // The stripe that is lost for good must not keep new hosts out of the layout.
+    t.is((await operate('DELETE', `/hosts/${second.name}?force=true`)).status, 204);
+    destroy(cloud, [second, writer]);
+    await Promise.all([site.join(), site.join()]);
+    await cloud.until('three replicas', async () => {
+      const { layout } = (await operate('GET', '/layout')).json;
+      return layout.settled && layout.replicas === 3;
+    });
+    t.not((await site.health()).status, 'green');
   }),
 );
