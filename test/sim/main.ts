@@ -55,12 +55,13 @@ const { values } = (() => {
 const seeds = count('seeds', values.seeds, 1);
 const from = count('from', values.from, 0);
 const threads = count('threads', values.threads, 1);
-const chosen = scenarios.filter(({ name }) => values.scenario === 'all' || values.scenario === name);
+const chosen = values.scenario === 'all' ? scenarios : [scenarioOf(values.scenario) ?? []].flat();
 if (chosen.length === 0) usage(`there is no scenario ${JSON.stringify(values.scenario)}`);
 
 const skip = parseDeeds(values.skip) ?? usage(`--skip is ${JSON.stringify(values.skip)}`);
 /** Some minutes of a cluster's runs: the last hundred rarely leave out more than a line. */
 const shrinkRunsMax = 300;
+const missedShownMax = 30;
 
 const tasks = Array.from({ length: seeds }, (_, index) => from + index).flatMap((seed) =>
   chosen.map(({ name }): Task => ({ scenario: name, seed, skip })),
@@ -125,6 +126,13 @@ for (const { name } of chosen) {
       `at most ${own.reduce((most, { events }) => Math.max(most, events), 0)} events a seed; faults: ` +
       [...faults].map(([kind, times]) => `${kind} ${times}`).join(', '),
   );
+  for (const [what, { possible }] of Object.entries(own.find(({ reach }) => reach)?.reach ?? {})) {
+    const reached = new Set(own.flatMap(({ reach }) => reach?.[what]?.reached ?? []));
+    const missed = possible.filter((each) => !reached.has(each));
+    const share = (100 * (1 - missed.length / possible.length)).toFixed(1);
+    const list = missed.slice(0, missedShownMax).join(', ') + (missed.length > missedShownMax ? ', ...' : '');
+    console.log(`  ${what}: ${share} % of ${possible.length} reached${list && `, but not ${list}`}`);
+  }
 }
 /** Equal for equal seeds, whatever ran beside them. */
 const hashOfAll = (): string =>

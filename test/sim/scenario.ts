@@ -6,11 +6,18 @@ import { onAssertionFailure } from '../../agent/base/assert.ts';
 import { suspendOffloading } from '../../agent/base/thread/pool.ts';
 import { type World, type WorldOptions, world } from './world.ts';
 
+export interface Reach {
+  readonly possible: readonly string[];
+  readonly reached: readonly string[];
+}
+
 export interface Outcome {
   /** Operations of clients, or changes that the protocol had to bring about. */
   readonly operations: number;
   /** What was promised and did not hold. */
   readonly violation?: string;
+  /** By what is counted, such as `actions`. */
+  readonly reach?: Readonly<Record<string, Reach>>;
 }
 
 export interface Scenario {

@@ -7,6 +7,7 @@ import { clocksScenario } from './scenario/clocks.ts';
 import { cloudScenario } from './scenario/cloud.ts';
 import { clusterScenario } from './scenario/cluster.ts';
 import { containersScenario } from './scenario/containers.ts';
+import { denseScenario } from './scenario/dense.ts';
 import { disksScenario } from './scenario/disks.ts';
 import { failoverScenario } from './scenario/failover.ts';
 import { flowScenario } from './scenario/flow.ts';
@@ -55,5 +56,8 @@ export const scenarios: readonly Scenario[] = [
   sitesScenario(),
 ];
 
+/** These run only by name, because their model still fails on some seeds. */
+const onRequest: readonly Scenario[] = [denseScenario()];
+
 export const scenarioOf = (name: string): Scenario | undefined =>
-  scenarios.find((each) => each.name === name);
+  [...scenarios, ...onRequest].find((each) => each.name === name);

@@ -9,6 +9,8 @@ export interface Ailments {
   slowMs: number;
   /** Added to each step of the hypervisor. */
   stepDelayMs?: number;
+  /** The hypervisor cannot read its machines' local disks. */
+  areDisksAway?: boolean;
   /** While the disk hangs: since when, and the syncs that wait. */
   hang?: { readonly sinceMs: number; readonly waiting: (() => void)[] };
   /** The share of calls that fail, by kind: `file`, `store`, `program` or `hypervisor`. */

@@ -16,6 +16,7 @@ import type { Host } from '../node.ts';
 import { logFolder, logPathsOn, simLogFiles } from '../program/disk-host.ts';
 import { deliverTo, findDiskProcesses } from '../program/disk-processes.ts';
 import { ailing, mayFail, pause, requireWritable } from './ailments.ts';
+import { simBalancers } from './balancers.ts';
 import type { Box } from './box.ts';
 import { simDevices } from './damage.ts';
 import { simLdap } from './directory.ts';
@@ -80,6 +81,7 @@ const openHypervisor = (host: Host, box: Box, fabric) => {
     const isResuming = step === 'running' && box.machines.get(id)?.power !== 'stopped';
     try {
       mayFail(host, box.ailments, 'hypervisor', step);
+      if (step === 'copy' && box.ailments.areDisksAway) throw new Error('EIO');
       if (!startingSteps.includes(step) || isResuming) return;
       requireWritable(box.ailments, step);
       mayFail(host, box.ailments, 'program', step);
@@ -127,6 +129,7 @@ export const simMachine = (well: Host, box: Box): Machine => {
     mayFail(host, box.ailments, 'program', name);
   };
   if (!host.shared.has('kernel')) host.shared.set('kernel', { onPlan: () => checkNoFallback(box) });
+  const network = fakeNetwork(files, box.address, host.shared.get('kernel'), startProgram);
   const digest = (password) => `$argon2id$${hash('sha256', password)}`;
   return {
     files,
@@ -192,7 +195,8 @@ export const simMachine = (well: Host, box: Box): Machine => {
       }),
     },
     network: {
-      ...withLan(host, box, fakeNetwork(files, box.address, host.shared.get('kernel'), startProgram)),
+      ...withLan(host, box, network),
+      openBalancers: simBalancers(network, host.shared.get('kernel')),
       ...simWireguard(box),
     },
   };

@@ -93,6 +93,7 @@ export const newSite = (cloud: Cloud, name: string) => {
       return site.boxes.filter(({ stores }) => stores).length >= 3;
     },
 
+    send,
     /** Through any host, unless `box` is given. A token that has ended is replaced once. */
     async call(
       caller: Caller,

@@ -71,7 +71,7 @@ const addCommons = async (cloud: Cloud) => {
 };
 
 /** Two projects of the default domain, and in some runs the project `admin`. `outsiders` are named as in `test/authority/who.ts`. */
-export const addTenants = async (cloud: Cloud) => {
+export const addTenants = async (cloud: Cloud, adminShare = 0.3) => {
   const commons = await addCommons(cloud);
   const { roles } = await must(cloud, 'GET', `${identity}/roles`);
   const roleIds = Object.fromEntries(roles.map(({ id, name }) => [name, id]));
@@ -87,7 +87,7 @@ export const addTenants = async (cloud: Cloud) => {
     auditor: await addCaller('auditor', 'auditor', 'project', adminProjectId),
   };
   const tenants = [];
-  for (const name of ['ant', cloud.world.random.chance(0.3) ? 'admin' : 'bee']) {
+  for (const name of ['ant', cloud.world.random.chance(adminShare) ? 'admin' : 'bee']) {
     const id =
       name === 'admin'
         ? adminProjectId
@@ -108,7 +108,7 @@ export const addTenants = async (cloud: Cloud) => {
       networks: new Set(),
     });
   }
-  return { ...commons, tenants, outsiders, roleIds };
+  return { ...commons, tenants, outsiders, roleIds, addCaller };
 };
 
 /** Runs `work` on one of the resources that nobody else is using. */

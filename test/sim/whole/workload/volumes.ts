@@ -37,10 +37,9 @@ export const createVolume = async (turn, fields = { size: volumeGiBMin }, origin
   return shown?.status === 'available';
 };
 
-/** Checks the volume's records, and writes more for `forMs`. Resolves with the refusal if it is not served. */
-export const serve = async ({ cloud, random }, volume, forMs, box = random.pick(cloud.site.boxes)) => {
-  const { world, records } = cloud;
-  const socketPath = `/run/${volume.id}.sock`;
+/** `work` gets the device, and a way to ask whether it still has it. Resolves with the refusal if the volume is not served. */
+export const withExport = async ({ cloud, random }, id, work, box = random.pick(cloud.site.boxes)) => {
+  const socketPath = `/run/${id}.sock`;
   const [leaving, started] = [new AbortController(), Promise.withResolvers()];
   let isOver = false;
   const onText = (text) => {
@@ -50,13 +49,21 @@ export const serve = async ({ cloud, random }, volume, forMs, box = random.pick(
   const ended = cloud.site.operate(
     'POST',
     '/admin/volume-exports',
-    { volume: volume.id, socketPath },
+    { volume: id, socketPath },
     { box, signal: leaving.signal, onText },
   );
   const answer = await Promise.race([started.promise, ended, cloud.sleep(60_000)]);
   const device = answer?.status === 200 && !answer.text && box.devices().get(socketPath);
-  const isWanted = () => !isOver && box.devices().get(socketPath) === device;
-  const work = async () => {
+  if (device) await work(device, () => !isOver && box.devices().get(socketPath) === device);
+  isOver = true;
+  leaving.abort();
+  return device ? undefined : `${answer?.status} ${answer?.text}`;
+};
+
+/** Checks the volume's records, and writes more for `forMs`. Resolves with the refusal if it is not served. */
+export const serve = ({ cloud, random }, volume, forMs, box = random.pick(cloud.site.boxes)) => {
+  const { world, records } = cloud;
+  const work = async (device, isWanted) => {
     await records.check(volume.id, device, `an export on ${box.name}`, isWanted);
     for (
       const endMs = world.nowMs() + forMs;
@@ -67,10 +74,8 @@ export const serve = async ({ cloud, random }, volume, forMs, box = random.pick(
   };
   const failed = (thrown) => thrown instanceof ShoalError || thrown.code === 'EROFS' || world.fail(thrown);
   // An operator ends a command that hangs.
-  if (device) await Promise.race([work().catch(failed), cloud.sleep(forMs + 20_000)]);
-  isOver = true;
-  leaving.abort();
-  return device ? undefined : `${answer?.status} ${answer?.text}`;
+  const bounded = (...use) => Promise.race([work(...use).catch(failed), cloud.sleep(forMs + 20_000)]);
+  return withExport({ cloud, random }, volume.id, bounded, box);
 };
 
 const serveForAWhile = async (turn, volume) => {

@@ -1,0 +1,247 @@
+/** Load balancers and their parts, and what the hosts were told to run of them. */
+import { type Area, inApi, on, record } from '../action.ts';
+import { differs } from '../compare.ts';
+import { quotaArea } from '../quotas.ts';
+import { addressIn, labels, newPortNumber } from './network-model.ts';
+
+const api = '/load-balancer/v2/lbaas';
+const asIds = (docs) => docs.map(({ id }) => ({ id }));
+const partsOf = (model, kind, id) => model.where(kind, '$parent', id);
+
+const octavia = (plural, more) => ({
+  path: `${api}/${plural}`,
+  filters: ['name'],
+  ignored: ['operating_status', 'provisioning_status'],
+  ...more,
+});
+
+const kinds = {
+  balancer: octavia('loadbalancers', {
+    max: 1,
+    isBusy: (doc) => doc.provisioning_status !== 'ACTIVE',
+    derived: {
+      listeners: ({ id }, model) => asIds(partsOf(model, 'listener', id)),
+      pools: ({ id }, model) => asIds(partsOf(model, 'pool', id)),
+    },
+  }),
+  listener: octavia('listeners', {
+    refs: { $parent: ['balancer', 'cascade'], default_pool_id: ['pool', 'clear'] },
+  }),
+  pool: octavia('pools', {
+    refs: { $parent: ['balancer', 'cascade'] },
+    derived: {
+      members: ({ id }, model) => asIds(partsOf(model, 'member', id)),
+      listeners: ({ id }, model) => asIds(model.where('listener', 'default_pool_id', id)),
+      healthmonitor_id: ({ id }, model) => partsOf(model, 'monitor', id)[0]?.id ?? null,
+    },
+  }),
+  member: {
+    max: 4,
+    ignored: ['operating_status', 'provisioning_status'],
+    refs: { $parent: ['pool', 'cascade'], subnet_id: ['subnet', 'refuse'] },
+    async list({ model, read }) {
+      const docs = [];
+      for (const { id } of model.all('pool'))
+        for (const doc of (await read(`${api}/pools/${id}/members`))?.members ?? [])
+          docs.push({ ...doc, $parent: id, $path: [id, doc.id] });
+      return docs;
+    },
+  },
+  monitor: octavia('healthmonitors', { refs: { $parent: ['pool', 'cascade'] } }),
+};
+
+const common = (turn) => ({
+  name: turn.name(),
+  admin_state_up: turn.random.chance(0.8),
+  tags: [turn.name()],
+});
+const changing = (more) => (turn, doc) => ({ fields: turn.some({ ...common(turn), ...more(turn, doc) }) });
+const listenerFields = ({ random }) => ({
+  connection_limit: 10 + random.int(90),
+  timeout_client_data: 1000 + random.int(900),
+  allowed_cidrs: [`192.0.${random.int(9)}.0/24`],
+});
+const poolFields = ({ random, flag }) => ({
+  lb_algorithm: random.pick(['ROUND_ROBIN', 'LEAST_CONNECTIONS', 'SOURCE_IP']),
+  ...(flag() && { session_persistence: null }),
+});
+const memberFields = ({ random, flag }) => ({
+  weight: random.int(5),
+  backup: flag(),
+  monitor_port: 1 + random.int(99),
+});
+const monitorFields = ({ random }) => ({
+  delay: 10 + random.int(9),
+  timeout: 1 + random.int(9),
+  max_retries: 1 + random.int(9),
+  max_retries_down: 1 + random.int(9),
+});
+const newMember = (turn) => {
+  const subnet = turn.pick('subnet');
+  return {
+    ...common(turn),
+    ...memberFields(turn),
+    address: addressIn(subnet, 200),
+    protocol_port: newPortNumber(turn),
+    subnet_id: subnet.id,
+  };
+};
+/** The answer names the parent in a list. */
+const below = (parent, field, fields) => ({
+  fields: { ...fields, [field]: parent.id },
+  shows: { [field]: undefined, $parent: parent.id },
+});
+
+const actions = {
+  ...record('LoadBalancer', 'balancer', 'loadbalancer', {
+    create: (turn) => ({
+      fields: { ...labels(turn), vip_subnet_id: turn.use('subnet').id },
+      effect: (_doc, { loadbalancer: made }) =>
+        turn.model.add('port', {
+          id: made.vip_port_id,
+          device_owner: 'Octavia',
+          fixed_ips: [{ subnet_id: made.vip_subnet_id, ip_address: made.vip_address }],
+        }),
+    }),
+    change: changing(labels),
+    remove({ model, flag }, doc) {
+      const isCascade = flag();
+      const refused = !isCascade && doc.listeners.length + doc.pools.length > 0;
+      return {
+        query: `cascade=${isCascade}`,
+        refused,
+        effect: () => model.drop(model.get('port', doc.vip_port_id)),
+      };
+    },
+  }),
+  ...record('Listener', 'listener', 'listener', {
+    parent: 'balancer',
+    create(turn, balancer) {
+      const [taken] = turn.random.chance(0.2) ? partsOf(turn.model, 'listener', balancer.id) : [];
+      const fields = {
+        ...common(turn),
+        ...listenerFields(turn),
+        protocol: 'TCP',
+        protocol_port: taken?.protocol_port ?? newPortNumber(turn),
+      };
+      return { ...below(balancer, 'loadbalancer_id', fields), refused: taken };
+    },
+    change: (turn, doc) =>
+      turn.flag()
+        ? { fields: { default_pool_id: turn.pick('pool').id } }
+        : changing(listenerFields)(turn, doc),
+  }),
+  ...record('Pool', 'pool', 'pool', {
+    parent: 'balancer',
+    create: (turn, balancer) =>
+      below(balancer, 'loadbalancer_id', { ...common(turn), ...poolFields(turn), protocol: 'TCP' }),
+    change: changing(poolFields),
+  }),
+  ...record('Member', 'member', 'member', {
+    parent: 'pool',
+    create: (turn) => ({ fields: newMember(turn) }),
+    change: changing(memberFields),
+  }),
+  replaceMembers: on('pool', (turn, pool) => {
+    const { model } = turn;
+    const [kept, ...others] = partsOf(model, 'member', pool.id);
+    const [added, changed] = [newMember(turn), { ...common(turn), ...memberFields(turn) }];
+    return {
+      body: {
+        members: [
+          added,
+          ...(kept ? [{ address: kept.address, protocol_port: kept.protocol_port, ...changed }] : []),
+        ],
+      },
+      effect() {
+        model.drop(...others);
+        model.add('member', added);
+        Object.assign(kept ?? {}, changed);
+      },
+    };
+  }),
+  ...record('HealthMonitor', 'monitor', 'healthmonitor', {
+    parent: 'pool',
+    create: (turn, pool) => ({
+      ...below(pool, 'pool_id', { ...common(turn), ...monitorFields(turn), type: 'TCP' }),
+      refused: pool.healthmonitor_id,
+    }),
+    change: changing(monitorFields),
+  }),
+};
+
+const specOf = (model, balancer) => {
+  const enabled = (kind, { id }) => partsOf(model, kind, id).filter((part) => part.admin_state_up);
+  const pools = enabled('pool', balancer).filter(({ id }) =>
+    enabled('listener', balancer).some((each) => each.default_pool_id === id),
+  );
+  return {
+    adminStateUp: balancer.admin_state_up,
+    listeners: enabled('listener', balancer).map((each) => ({
+      id: each.id,
+      port: each.protocol_port,
+      poolId: pools.find(({ id }) => id === each.default_pool_id)?.id ?? null,
+      connectionLimit: each.connection_limit,
+      allowedCidrs: each.allowed_cidrs,
+      timeoutsMs: { clientData: each.timeout_client_data },
+    })),
+    pools: pools.map((pool) => {
+      const [monitor] = enabled('monitor', pool);
+      return {
+        id: pool.id,
+        algorithm: pool.lb_algorithm,
+        members: enabled('member', pool).map((each) => ({
+          id: each.id,
+          address: each.address,
+          port: each.protocol_port,
+          weight: each.weight,
+          isBackup: each.backup,
+          monitorPort: each.monitor_port,
+        })),
+        monitor: monitor
+          ? {
+              delaySeconds: monitor.delay,
+              timeoutSeconds: monitor.timeout,
+              rise: monitor.max_retries,
+              fall: monitor.max_retries_down,
+            }
+          : null,
+      };
+    }),
+  };
+};
+
+function* copiesMatch(model, { cloud }) {
+  const copies = cloud.site.boxes.flatMap(
+    ({ isOn, node }) => (isOn && node.shared.get('kernel').copies) || [],
+  );
+  for (const { balancer } of copies) {
+    const doc = model.get('balancer', balancer.id);
+    yield doc
+      ? differs(`the running load balancer ${doc.id}`, specOf(model, doc), balancer.spec)
+      : `the deleted load balancer ${balancer.id} runs`;
+  }
+  for (const { id } of model.all('balancer'))
+    yield !copies.some(({ balancer }) => balancer.id === id) && `no host runs load balancer ${id}`;
+}
+
+const quotaKinds = {
+  loadbalancer: 'balancer',
+  listener: 'listener',
+  pool: 'pool',
+  member: 'member',
+  healthmonitor: 'monitor',
+};
+const quotas = quotaArea(
+  'balancerQuota',
+  ['updateQuota', 'resetQuota'],
+  'quota',
+  (own) => Object.fromEntries(Object.entries(quotaKinds).map(([name, kind]) => [name, own(kind).length])),
+  async ({ read }, id) => (await read(`${api}/quotas/${id}`)).quota,
+);
+
+export const balancers: Area = {
+  kinds: { ...kinds, ...quotas.kinds },
+  actions: inApi('loadBalancer ', { ...actions, ...quotas.actions }),
+  laws: [copiesMatch, ...quotas.laws],
+};

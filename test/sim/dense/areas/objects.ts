@@ -1,0 +1,270 @@
+/** Writes of objects, through S3 and Swift alike. */
+import { createHmac } from 'node:crypto';
+import { dayMs } from '../../../../proto/units.ts';
+import { epochMs } from '../../node.ts';
+import { type Area, inApi, newEntries, on } from '../action.ts';
+import { any } from '../compare.ts';
+import { accountOf, currentOf, objectsIn, prefixed, tagsIn } from './buckets.ts';
+import { bucketOf, digest, object } from './object-model.ts';
+
+const isShut = ({ openness }) => !openness.s3 && !openness.swift;
+
+/** In a row, in a row's body, or in chunks. */
+const newData = ({ name, random }) => name().padEnd(random.pick([20, 20, 5_000, 70_000]), '.');
+const hasQuota = ({ swift }) => swift.metadata['quota-count'];
+const isLocked = (version) => version?.isHeld || version?.isRetained;
+
+/** The effect of a write, or without `version` of a deletion. */
+const writing =
+  ({ model }, doc, version?) =>
+  (_json, { headers }) => {
+    const { versioning } = bucketOf(model, doc);
+    const id =
+      versioning === 'Enabled' ? (headers['x-amz-version-id'] ?? headers['x-object-version-id']) : 'null';
+    const older = doc.$versions.filter((each) => each.id !== 'null' || id !== 'null');
+    doc.$versions = version || versioning ? [{ ...version, id }, ...older] : [];
+  };
+const write = (turn, doc, version, plan) => {
+  const bucket = bucketOf(turn.model, doc);
+  const isFull = hasQuota(bucket) && bucket.count > 0;
+  return (
+    doc.$versions.length < 4 && {
+      ...plan,
+      refused: plan.refused || (isFull && !currentOf(doc)),
+      may: isFull ? /quota/i : undefined,
+      effect(...answer) {
+        writing(turn, doc, version)(...answer);
+        plan.effect?.();
+      },
+    }
+  );
+};
+const swiftIds = ({ $project, $path }) => [accountOf($project), ...$path];
+const onCurrent = (plan, more?) =>
+  on(
+    'object',
+    (turn, doc) => {
+      const { sets, ...made } = plan(turn, currentOf(doc) ?? {}, bucketOf(turn.model, doc), doc);
+      return {
+        ...made,
+        refused: !currentOf(doc) || made.refused,
+        effect: () => Object.assign(currentOf(doc), sets),
+      };
+    },
+    more,
+  );
+const withUpload = (plan, more?) =>
+  on(
+    'object',
+    (turn, doc) => {
+      const made = doc.upload && plan(turn, doc);
+      return made && { ...made, query: [`uploadId=${doc.upload}`, made.query].filter(Boolean).join('&') };
+    },
+    more,
+  );
+
+const put = (turn, doc) => {
+  const [metadata, data] = [newEntries(turn), newData(turn)];
+  const headers = prefixed('x-amz-meta-', metadata);
+  const way = turn.random.int(5);
+  if (way > 1) return write(turn, doc, { data, metadata }, { body: data, headers });
+  if (way === 1)
+    return write(
+      turn,
+      doc,
+      { data, metadata },
+      { body: data, headers: { ...headers, 'if-none-match': '*' }, refused: currentOf(doc) },
+    );
+  const source = turn.pick('object', (each) => each !== doc && currentOf(each) && isShut(each));
+  const [from, isReplacing] = [currentOf(source), turn.flag()];
+  const copy = { data: from.data, tag: from.tag, metadata: isReplacing ? metadata : from.metadata };
+  return write(turn, doc, copy, {
+    headers: {
+      ...headers,
+      'x-amz-copy-source': source.id,
+      'x-amz-metadata-directive': isReplacing ? 'REPLACE' : 'COPY',
+    },
+  });
+};
+
+const remove = (turn, doc) => {
+  const version = doc.$versions.length > 0 && turn.random.chance(0.7) && turn.random.pick(doc.$versions);
+  if (!version?.id) return doc.$versions.length < 4 && { effect: writing(turn, doc) };
+  return {
+    query: `versionId=${version.id}`,
+    refused: isLocked(version),
+    effect: () => Object.assign(doc, { $versions: doc.$versions.filter((each) => each !== version) }),
+  };
+};
+
+/** A browser's form, which carries its own signature. */
+const postForm = (turn, bucket) => {
+  const { access, secret } = turn.tenant.caller.key;
+  const [doc, data] = [turn.random.pick(objectsIn(turn.model, bucket)), newData(turn)];
+  const [, key] = doc.$path;
+  const policy = btoa(
+    JSON.stringify({ expiration: '2100-01-01T00:00:00Z', conditions: [{ bucket: bucket.id }, { key }] }),
+  );
+  const fields = {
+    key,
+    AWSAccessKeyId: access,
+    policy,
+    signature: createHmac('sha1', secret).update(policy).digest('base64'),
+    'file"; filename="x': data,
+  };
+  const parts = Object.entries(fields).map(
+    ([name, value]) => `--b\r\nContent-Disposition: form-data; name="${name}"\r\n\r\n${value}\r\n`,
+  );
+  return write(
+    turn,
+    doc,
+    { data, metadata: {} },
+    {
+      by: {},
+      headers: { 'content-type': 'multipart/form-data; boundary=b' },
+      body: `${parts.join('')}--b--\r\n`,
+    },
+  );
+};
+
+const s3Actions = {
+  'POST:bucket': on(
+    'bucket',
+    (turn, bucket) => objectsIn(turn.model, bucket).length > 0 && postForm(turn, bucket),
+    { weight: 0.5 },
+  ),
+  'PUT:object': on('object', put, { weight: 2 }),
+  'DELETE:object': on('object', remove, { weight: 3 }),
+  'POST:bucket?delete': on('bucket', (turn, bucket) => {
+    const objects = objectsIn(turn.model, bucket);
+    const entries = objects.flatMap((doc) =>
+      doc.$versions.map(
+        ({ id }) => `<Object><Key>${doc.$path[1]}</Key><VersionId>${id}</VersionId></Object>`,
+      ),
+    );
+    return (
+      entries.length > 0 &&
+      !turn.alien && {
+        by: turn.tenant.caller,
+        body: `<Delete>${entries.join('')}</Delete>`,
+        effect: () => objects.map((doc) => Object.assign(doc, { $versions: doc.$versions.filter(isLocked) })),
+      }
+    );
+  }),
+  'PUT:object?acl': onCurrent(({ flag }) => {
+    const isPublic = flag();
+    return { headers: { 'x-amz-acl': isPublic ? 'public-read' : 'private' }, sets: { isPublic } };
+  }),
+  'PUT:object?tagging': onCurrent(({ name }) => {
+    const tag = name();
+    return {
+      body: `<Tagging><TagSet><Tag><Key>k</Key><Value>${tag}</Value></Tag></TagSet></Tagging>`,
+      sets: { tag },
+    };
+  }),
+  'DELETE:object?tagging': onCurrent(() => ({ sets: { tag: undefined } })),
+  'PUT:object?legal-hold': onCurrent((_turn, { isHeld }, bucket) => ({
+    body: `<LegalHold><Status>${isHeld ? 'OFF' : 'ON'}</Status></LegalHold>`,
+    refused: !bucket['object-lock'],
+    sets: { isHeld: !isHeld },
+  })),
+  'PUT:object?retention': onCurrent(
+    ({ cloud, flag }, { isRetained }, bucket) => {
+      const isShorter = isRetained && flag();
+      const until = new Date(epochMs + cloud.world.nowMs() + (isShorter ? dayMs : 2 * dayMs)).toISOString();
+      return {
+        body: `<Retention><Mode>COMPLIANCE</Mode><RetainUntilDate>${until}</RetainUntilDate></Retention>`,
+        refused: !bucket['object-lock'] || isShorter,
+        sets: { isRetained: true },
+      };
+    },
+    { weight: 0.5 },
+  ),
+  'POST:object?uploads': on('object', (turn, doc) => {
+    const metadata = newEntries(turn);
+    return (
+      !doc.upload && {
+        headers: prefixed('x-amz-meta-', metadata),
+        may: /quota/i,
+        effect: (_json, { text }) =>
+          Object.assign(doc, { upload: tagsIn(text, 'UploadId')[0], $upload: { metadata } }),
+      }
+    );
+  }),
+  'PUT:object?uploadId': withUpload(
+    (turn, doc) => {
+      const data = newData(turn);
+      return {
+        query: 'partNumber=1',
+        body: data,
+        may: /quota/i,
+        effect: () => Object.assign(doc.$upload, { data }),
+      };
+    },
+    { weight: 2 },
+  ),
+  'POST:object?uploadId': withUpload(
+    (turn, doc) =>
+      !hasQuota(bucketOf(turn.model, doc)) &&
+      write(turn, doc, doc.$upload, {
+        body: `<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>"${digest(doc.$upload.data ?? '')}"</ETag></Part></CompleteMultipartUpload>`,
+        refused: !doc.$upload.data,
+        effect: () => Object.assign(doc, { upload: null }),
+      }),
+    { weight: 2 },
+  ),
+  'DELETE:object?uploadId': withUpload(
+    (_turn, doc) => ({ effect: () => Object.assign(doc, { upload: null }) }),
+    { weight: 0.5 },
+  ),
+};
+
+const swiftActions = {
+  putObject: on('object', (turn, doc) => {
+    const [metadata, data] = [newEntries(turn), newData(turn)];
+    return write(
+      turn,
+      doc,
+      { data, metadata },
+      { ids: swiftIds(doc), body: data, headers: prefixed('x-object-meta-', metadata) },
+    );
+  }),
+  copyObject: on('object', (turn, doc) => {
+    const source = turn.pick('object', (each) => each !== doc && isShut(each));
+    const [from, entries] = [currentOf(source), newEntries(turn)];
+    const headers = {
+      destination: doc.id,
+      'destination-account': accountOf(doc.$project),
+      ...prefixed('x-object-meta-', entries),
+    };
+    return write(
+      turn,
+      doc,
+      {
+        data: from?.data,
+        tag: from?.tag && (turn.checksKnownFaults ? from.tag : any),
+        metadata: { ...from?.metadata, ...entries },
+      },
+      { ids: swiftIds(source), headers, refused: !from },
+    );
+  }),
+  updateObject: onCurrent((turn, _current, _bucket, doc) => {
+    const metadata = newEntries(turn);
+    return { ids: swiftIds(doc), headers: prefixed('x-object-meta-', metadata), sets: { metadata } };
+  }),
+  deleteObject: on(
+    'object',
+    (turn, doc) =>
+      currentOf(doc) &&
+      doc.$versions.length < 4 &&
+      bucketOf(turn.model, doc).versioning !== 'Suspended' && {
+        ids: swiftIds(doc),
+        effect: writing(turn, doc),
+      },
+  ),
+};
+
+export const objects: Area = {
+  kinds: { object },
+  actions: { ...inApi('s3 ', s3Actions), ...inApi('object ', swiftActions) },
+};

@@ -1,0 +1,214 @@
+/** The actions that replace, copy or move a server's disks. */
+import { type Area, inApi, newEntries, on } from '../action.ts';
+import { any, like } from '../compare.ts';
+import { volumesOf } from '../disks.ts';
+import { isBootable } from './images.ts';
+import { isLocal } from './machines.ts';
+import { act, boots, bootsIfOn, flavorOf, hostField, mayBoot, moves, settled } from './server-states.ts';
+
+const isAdmins = true;
+export const rootVolumeOf = (model, server) =>
+  volumesOf(model, server).find(({ $isRootOf }) => $isRootOf === server.id);
+
+/** Whether another host would take it. */
+export const canMove = ({ model }, server): boolean =>
+  !server.$group &&
+  model.all('service', ({ status, host }) => status === 'enabled' && host !== server[hostField]).length > 0;
+
+const beginResize = (server, flavor) => {
+  const $before = {
+    flavor: server.flavor,
+    status: server.status,
+    host: server[hostField],
+    data: server.$data,
+  };
+  bootsIfOn(server);
+  Object.assign(server, { status: 'VERIFY_RESIZE', flavor, $before });
+};
+
+const rebuild = (turn, server) => {
+  const image = turn.use('image', isBootable);
+  const root = rootVolumeOf(turn.model, server);
+  const fields = turn.some({ name: turn.name(), description: turn.name(), metadata: newEntries(turn) });
+  return {
+    value: { imageRef: image.id, ...fields },
+    refused:
+      image.status !== 'active' ||
+      image.min_disk > (root?.size ?? server.flavor.disk) ||
+      image.min_ram > server.flavor.ram,
+    effect() {
+      Object.assign(bootsIfOn(server), fields, {
+        hardware: any,
+        status: server.status === 'SHUTOFF' ? 'SHUTOFF' : 'ACTIVE',
+      });
+      if (root) Object.assign(root, { $data: image.$data, volume_image_metadata: any, bootable: 'true' });
+      else Object.assign(server, { $data: image.$data, image: like({ id: image.id }) });
+    },
+  };
+};
+
+/** Of a server's backups, only the newest stays. */
+const snapshot = (isBackup: boolean) => (turn, server) => {
+  const [{ model }, name] = [turn, turn.name()];
+  const older = isBackup ? model.where('image', '$backupOf', server.id) : [];
+  const shows = {
+    name,
+    status: 'active',
+    owner: server.$project,
+    visibility: 'private',
+    $data: server.$data,
+  };
+  return (
+    server.image &&
+    !isLocal(turn.cloud, server) &&
+    turn.hasRoom('image') &&
+    !older.some((image) => image.protected) && {
+      value: { name, ...(isBackup && { backup_type: 'daily', rotation: 1 }) },
+      effect({ image_id: id }) {
+        model.drop(...older);
+        model.add('image', { id, ...shows, instance_uuid: server.id, $backupOf: isBackup && server.id });
+      },
+    }
+  );
+};
+
+const actions = Object.fromEntries([
+  act('rebuild', 'ACTIVE SHUTOFF ERROR', rebuild),
+  act('resize', 'ACTIVE SHUTOFF', (turn, server) => {
+    const flavor = turn.use('flavor', ({ name }) => name !== server.flavor.original_name);
+    return {
+      value: { flavorRef: flavor.id },
+      refused: server.image && flavor.disk < server.flavor.disk,
+      may: /minimum|too small/i,
+      effect() {
+        beginResize(server, flavorOf(flavor));
+        moves(server, false);
+      },
+    };
+  }),
+  act(
+    'migrate',
+    'ACTIVE SHUTOFF',
+    (turn, server) =>
+      canMove(turn, server) && {
+        effect() {
+          beginResize(server, server.flavor);
+          moves(server, true);
+        },
+      },
+    { isAdmins },
+  ),
+  act(
+    'confirmResize',
+    'VERIFY_RESIZE',
+    (_turn, server) => ({
+      effect: () => Object.assign(server, { status: server.$before.status, $before: undefined }),
+    }),
+    { weight: 3 },
+  ),
+  act(
+    'revertResize',
+    'VERIFY_RESIZE',
+    (_turn, server) => ({
+      effect() {
+        const { flavor, status, host, data } = server.$before;
+        if (flavor.disk < server.flavor.disk) server.$data = data;
+        bootsIfOn(Object.assign(server, { flavor, status, [hostField]: host, $before: undefined }));
+      },
+    }),
+    { weight: 3 },
+  ),
+  act(
+    'os-migrateLive',
+    'ACTIVE PAUSED',
+    (turn, server) =>
+      canMove(turn, server) && {
+        value: { host: null, block_migration: 'auto' },
+        refused: isLocal(turn.cloud, server),
+        effect: () => moves(server, true),
+      },
+    { isAdmins },
+  ),
+  act(
+    'rescue',
+    'ACTIVE SHUTOFF ERROR',
+    ({ tenant }, server) =>
+      server.image && {
+        value: { rescue_image_ref: tenant.imageId },
+        effect: () => boots(Object.assign(server, { status: 'RESCUE' })),
+      },
+  ),
+  act(
+    'unrescue',
+    'RESCUE',
+    (_turn, server) => ({ effect: () => boots(Object.assign(server, { status: 'ACTIVE' })) }),
+    { weight: 3 },
+  ),
+  act(
+    'shelve',
+    settled,
+    (turn, server) =>
+      !isLocal(turn.cloud, server) && {
+        effect() {
+          Object.assign(server, { status: 'SHELVED_OFFLOADED', [hostField]: null });
+          if (server.image)
+            turn.model.add('image', {
+              name: `${server.name}-shelved`,
+              status: 'active',
+              $shelved: server.id,
+              $isFixed: true,
+            });
+        },
+      },
+  ),
+  act('shelveOffload', 'SHELVED', () => ({}), { isAdmins, isUnsupported: true, weight: 0.1 }),
+  act(
+    'unshelve',
+    'SHELVED_OFFLOADED',
+    ({ model }, server) => ({
+      may: /No valid host/,
+      effect() {
+        boots(Object.assign(server, { status: 'ACTIVE', [hostField]: any }));
+        model.drop(...model.where('image', '$shelved', server.id));
+      },
+    }),
+    { weight: 3 },
+  ),
+  act('createImage', settled, snapshot(false), { ignoresLock: true }),
+  act('createBackup', settled, snapshot(true), { ignoresLock: true, weight: 0.4 }),
+  act(
+    'shoal-convertDisks',
+    'SHUTOFF',
+    (turn, server) =>
+      isLocal(turn.cloud, server) && {
+        effect: () => Object.assign(mayBoot(server), { $data: undefined }),
+      },
+  ),
+]);
+
+/** While it moves. It then ends on its old host, or on the new one. */
+const interrupt = (body) =>
+  on(
+    'server',
+    async (turn, server) => {
+      if (turn.alien || server.status !== 'ACTIVE' || !canMove(turn, server) || isLocal(turn.cloud, server))
+        return undefined;
+      await turn.must('POST', `/compute/v2.1/servers/${server.id}/action`, {
+        'os-migrateLive': { host: null, block_migration: 'auto' },
+      });
+      await turn.cloud.sleep(turn.random.between(300, 900));
+      const [migration] = (await turn.read(`/compute/v2.1/servers/${server.id}/migrations`)).migrations;
+      moves(server, Boolean(body));
+      return { at: migration?.id ?? 0, body, may: /./ };
+    },
+    { weight: 0.3 },
+  );
+
+export const serverMoves: Area = {
+  kinds: {},
+  actions: inApi('compute ', {
+    ...actions,
+    abortServerMigration: interrupt(),
+    completeServerMigration: interrupt({ force_complete: null }),
+  }),
+};

@@ -1,0 +1,171 @@
+/** Projects that come and go within one action, and the check of what a restore or a fork has made. */
+import { secondMs } from '../../../proto/units.ts';
+import { admin } from '../whole/site.ts';
+import { cluster, compute, identity, network, volume } from '../whole/tenants.ts';
+import { currentOf, swiftPath } from './areas/buckets.ts';
+import { differs } from './compare.ts';
+import { visitExport, visitGuest } from './disks.ts';
+import type { Doc } from './model.ts';
+import { eventually } from './observer.ts';
+
+/** The documents of one moment, by kind. */
+export type Saved = Record<string, Doc[]>;
+
+export const save = (model): Saved =>
+  JSON.parse(
+    JSON.stringify(Object.fromEntries(Object.keys(model.kinds).map((kind) => [kind, model.all(kind)]))),
+  );
+
+/** The model leaves out projects of such names. */
+export const copyName = ({ number }): string => `copy-${number()}`;
+
+export const newProject = async (turn): Promise<string> =>
+  (await turn.must('POST', `${identity}/projects`, { project: { name: copyName(turn) } })).project.id;
+
+export const purge = (turn, id: string): Promise<void> =>
+  eventually(turn, async () => {
+    const { json, text } = await turn.cloud.site.call(
+      admin,
+      'POST',
+      `${cluster}/deleted-projects/${id}/purge`,
+    );
+    return !json.isDone && `the purge of project ${id} goes on: ${text}`;
+  });
+
+export const deleteProject = async (turn, id: string): Promise<void> => {
+  await turn.must('DELETE', `${identity}/projects/${id}`);
+  await purge(turn, id);
+};
+
+export const untilEnded = ({ cloud, read }, { restore: { id } }) =>
+  cloud.until(
+    `the end of restore ${id}`,
+    async () => {
+      const { restore } = await read(`${cluster}/restores/${id}`);
+      return restore.endedAtMs && restore;
+    },
+    { withinMs: 180 * secondMs },
+  );
+
+/** By the kind of a restore's item: the model's kind, and the fields that a copy has of its original. */
+const copied = {
+  server: ['server', 'metadata description tags key_name flavor'],
+  volume: ['volume', 'size description bootable'],
+  network: ['network', 'name description mtu port_security_enabled admin_state_up'],
+  router: ['router', 'name description routes admin_state_up'],
+  'security group': ['securityGroup', 'name'],
+  'load balancer': ['balancer', 'name description admin_state_up'],
+  image: ['image', 'name checksum min_ram'],
+};
+
+const showCopy = async ({ model, read }, kind: string, id: string) => {
+  const { path, normalize = (same) => same } = model.kinds[kind];
+  const answer = await read(`${path}/${id}`);
+  return answer && normalize(answer.id ? answer : Object.values(answer)[0]);
+};
+
+const checkServer = async (turn, original, id: string, volumes) => {
+  const isUp = ['ACTIVE', 'SHUTOFF'].includes(original.status);
+  let copy: Doc;
+  await eventually(turn, async () => {
+    copy = await showCopy(turn, 'server', id);
+    return differs(
+      `the copy of server ${original.id}`,
+      { 'OS-EXT-STS:task_state': null, ...(isUp && { status: original.status }) },
+      copy,
+    );
+  });
+  const attached = [];
+  for (const { id } of copy['os-extended-volumes:volumes_attached'])
+    attached.push({
+      ...(await showCopy(turn, 'volume', id)),
+      $kind: 'volume',
+      $data: volumes.get(id)?.$data,
+    });
+  if (copy.status === 'ACTIVE' && isUp)
+    await visitGuest(turn, { ...copy, $kind: 'server', $data: original.$data }, attached);
+  return attached;
+};
+
+export const checkBucket = async (
+  turn,
+  saved: Saved,
+  name: string,
+  project: string,
+  newName: string,
+): Promise<void> => {
+  for (const object of saved.object.filter(({ $bucket }) => $bucket === name)) {
+    const found = await turn.read(swiftPath(project, newName, object.$path[1]));
+    turn.judge(found !== currentOf(object)?.data && `the copy of ${object.id} has ${found?.slice(0, 20)}`);
+  }
+};
+
+/** `wanted` are the resources that it must have made. */
+export const checkCopies = async (turn, saved: Saved, restore, wanted: Doc[]): Promise<void> => {
+  const { judge } = turn;
+  judge(
+    restore.status !== 'succeeded' &&
+      `the restore is ${JSON.stringify([restore.error, restore.items.filter(({ status }) => status === 'failed')])}`,
+  );
+  const made = restore.items.filter(({ status, kind }) => status === 'restored' && copied[kind]);
+  const originalOf = ({ kind, id }) => saved[copied[kind][0]].find((doc) => doc.id === id);
+  for (const { id, $kind } of wanted)
+    judge(
+      !made.some((item) => item.id === id) &&
+        `the ${$kind} ${id} is not among ${JSON.stringify(restore.items)}`,
+    );
+  const volumes = new Map(
+    made.filter(({ kind }) => kind === 'volume').map((item) => [item.newId, originalOf(item)]),
+  );
+  for (const item of made.filter(({ id }) => wanted.some((doc) => doc.id === id))) {
+    const [[kind, fields], original] = [copied[item.kind], originalOf(item)];
+    const copy = await showCopy(turn, kind, item.newId);
+    judge(
+      differs(
+        `the copy of ${kind} ${item.id}`,
+        Object.fromEntries(fields.split(' ').map((field) => [field, original[field]])),
+        copy,
+      ),
+    );
+    if (kind === 'securityGroup')
+      judge(
+        differs(
+          `the number of rules in the copy of ${item.id}`,
+          original.security_group_rules.length,
+          copy.security_group_rules.length,
+        ),
+      );
+    if (kind === 'server') {
+      const attached = await checkServer(turn, original, item.newId, volumes);
+      judge(
+        differs(
+          `the number of volumes of the copy of ${item.id}`,
+          original['os-extended-volumes:volumes_attached'].length,
+          attached.length,
+        ),
+      );
+      const { ports } = await turn.read(`${network}/ports?device_id=${item.newId}`);
+      const count = saved.port.filter(({ device_id }) => device_id === item.id).length;
+      judge(
+        item.notes.length === 0 &&
+          differs(`the number of ports of the copy of ${item.id}`, count, ports.length),
+      );
+    }
+    if (kind === 'volume' && copy.status === 'available' && copy.metadata.readonly !== 'True')
+      await visitExport(turn, { ...copy, $kind: kind, $data: original.$data });
+  }
+};
+
+export const deleteCopies = async (turn, { items }): Promise<void> => {
+  const idsOfKind = (kind) =>
+    items.flatMap((item) => (item.kind === kind && item.status === 'restored' ? item.newId : []));
+  const paths = idsOfKind('server').map((id) => `${compute}/servers/${id}`);
+  for (const id of idsOfKind('server'))
+    for (const port of (await turn.read(`${network}/ports?device_id=${id}`)).ports)
+      paths.push(`${network}/ports/${port.id}`);
+  for (const path of [...paths, ...idsOfKind('volume').map((id) => `${volume}/volumes/${id}?cascade=true`)])
+    await eventually(turn, async () => {
+      const answer = await turn.cloud.site.call(admin, 'DELETE', path);
+      return answer.status !== 404 && `the copy ${path} is not deleted: ${answer.text}`;
+    });
+};

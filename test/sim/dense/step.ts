@@ -1,0 +1,139 @@
+/** One action: its resources are drawn, its request is sent, and the answer and the cloud are compared with the model. */
+import type { Prng } from '../prng.ts';
+import { check } from '../whole/cloud.ts';
+import { admin, isOk, isRefused } from '../whole/site.ts';
+import { must, read } from '../whole/tenants.ts';
+import type { Action } from './action.ts';
+import { noteBoots } from './areas/machines.ts';
+import { checkDisks } from './disks.ts';
+import type { Doc } from './model.ts';
+import { checkReads } from './observer.ts';
+import { isNearQuota } from './quotas.ts';
+import { changingCalls, send } from './routes.ts';
+
+/** How often an id is another project's or of something deleted, the caller may only read, and a request is sent although the model expects a refusal. */
+const [alienShare, readerShare, refusedShare] = [0.06, 0.02, 0.35];
+const nothingFits = new Error('nothing fits');
+
+/** What an action or a law gets. `run` has what lasts: the cloud, the model, the observer and the counts. */
+export const newTurn = (run, random: Prng, tenant, title: string, action?: Action) => {
+  const { cloud, model } = run;
+  const isAdmins = action?.isAdmins ?? changingCalls.get(title)?.[0].policy === 'admin';
+  const isOwn = (doc: Doc) => (doc.$project ? doc.$project === tenant.id : !doc.$isFixed);
+  const isUsable = (doc: Doc) =>
+    model.kinds[doc.$kind].isSharedWith?.(doc, tenant.id, model) ||
+    doc.$project === tenant.id ||
+    (!doc.$project && !model.kinds[doc.$kind].isSharedWith);
+  const oneOf = (docs: Doc[]): Doc => {
+    if (docs.length === 0) throw nothingFits;
+    const doc = random.pick(docs);
+    turn.touched.push(doc);
+    return doc;
+  };
+  const orAlien =
+    (isRight) =>
+    (kind: string, fits = (_doc) => true) => {
+      const others = isAdmins
+        ? []
+        : model.all(kind, (doc) => doc.$project && !doc.$isFixed && !isUsable(doc));
+      const aliens = [
+        ...others,
+        ...(others.length > 0 && random.chance(0.7)
+          ? []
+          : model.deleted[kind].filter(({ id }) => !model.get(kind, id))),
+      ];
+      if (turn.alien || run.isPreparing || aliens.length === 0 || !random.chance(alienShare))
+        return oneOf(model.all(kind, (doc) => isRight(doc) && fits(doc)));
+      turn.alien = true;
+      turn.alien = oneOf(aliens.filter(fits));
+      return turn.alien;
+    };
+  const turn = {
+    ...run,
+    random,
+    tenant,
+    other: cloud.tenants.find((each) => each !== tenant),
+    title,
+    action,
+    isAdmins,
+    touched: [] as Doc[],
+    /** The resource that makes the request wrong. */
+    alien: undefined,
+    /** One of the project's, and now and then an alien. Each of these ends the plan if there is none. */
+    pick: orAlien(isOwn),
+    /** The same, or one that is shared with the project. */
+    use: orAlien(isUsable),
+    own: (kind: string, fits = (_doc) => true) => oneOf(model.all(kind, (doc) => isOwn(doc) && fits(doc))),
+    hasRoom: (kind: string) =>
+      model.all(kind, (doc) => isOwn(doc) && !model.kinds[kind].isImplied?.(doc)).length <
+      (model.kinds[kind].max ?? 2),
+    number: () => ++run.counter.value,
+    name: () => `n-${turn.number()}`,
+    flag: () => random.chance(0.5),
+    /** At least one of the fields. A function gives its value only if it is chosen. */
+    some(fields: object) {
+      const entries = Object.entries(fields);
+      return Object.fromEntries(
+        random
+          .sample(entries, 1 + random.int(entries.length))
+          .map(([key, value]) => [key, typeof value === 'function' ? value() : value]),
+      );
+    },
+    read: (path: string) => read(cloud, admin, path),
+    must: (method: string, path: string, body?) => must(cloud, method, path, body),
+    judge: (problem) => check(!problem, 'Model', `after ${title}: ${problem}`),
+  };
+  return turn;
+};
+
+const prepare = async (turn, focus?: Doc) => {
+  const { action } = turn;
+  try {
+    if (action.makes && !turn.hasRoom(action.makes)) return {};
+    if (focus) turn.touched.push(focus);
+    const doc = focus ?? (action.on && turn.pick(action.on));
+    return { doc, plan: await action.plan(turn, doc) };
+  } catch (thrown) {
+    // What a deleted resource names may be gone too.
+    if (thrown === nothingFits || (turn.alien && thrown instanceof TypeError)) return {};
+    throw thrown;
+  }
+};
+
+/** Resolves with undefined if no request was sent, and otherwise with the resource if the tenant still has it. */
+export const step = async (turn, focus?: Doc): Promise<{ doc?: Doc } | undefined> => {
+  const { cloud, model, random, tenant, action, title } = turn;
+  const { doc, plan } = await prepare(turn, focus);
+  if (!plan || (plan.refused && !random.chance(refusedShare)) || !cloud.world.allows('operation'))
+    return undefined;
+  const asReader = !turn.isAdmins && !plan.by && !turn.isPreparing && random.chance(readerShare);
+  const caller = plan.by ?? (turn.isAdmins ? admin : asReader ? tenant.reader : tenant.caller);
+  const ids = plan.ids ?? [...(doc?.$path ?? (doc ? [doc.id] : [])), plan.at];
+  cloud.operations++;
+  const answer = await send(turn, caller, ids, plan);
+  const reason =
+    (turn.alien &&
+      `it names the ${turn.alien.$kind} ${turn.alien.id}, which is another project's or deleted`) ||
+    (asReader && 'its caller may only read') ||
+    ((plan.refused || action.isUnsupported) &&
+      `the model forbids it${doc?.status ? ` in ${doc.status}` : ''}`);
+  const told = `${title} ${JSON.stringify([ids, plan.query, plan.headers, plan.body]).slice(0, 500)} gets ${answer.status} ${answer.text.slice(0, 300)}`;
+  // Deleting something once more may succeed, and changes nothing.
+  const isRepeated = action.ends && doc === turn.alien && model.deleted[doc?.$kind]?.includes(doc);
+  const isDone = isOk(answer) && !isRepeated;
+  if (isOk(answer)) check(!reason || isRepeated, 'Model', `${told}, but ${reason}`);
+  else {
+    const isExcused = reason || plan.may?.test(answer.text) || isNearQuota(turn, answer);
+    check(isExcused && (isRefused(answer) || answer.status === 501), 'Model', told);
+  }
+  if (isDone) await plan.effect?.(answer.json, answer);
+  await turn.observer.settle(turn, turn.touched);
+  noteBoots(turn);
+  if (isDone) await plan.after?.(answer.json, answer);
+  await checkDisks(turn);
+  await action.area.probe?.(turn);
+  const isLeft = doc && !turn.alien && model.all(doc.$kind).includes(doc);
+  if (isLeft && random.chance(0.1)) await checkReads(turn, doc);
+  turn.reach.count(action, turn.alien === doc ? undefined : doc, isDone || action.isUnsupported);
+  return { doc: isLeft && (!doc.$project || doc.$project === tenant.id) ? doc : undefined };
+};
