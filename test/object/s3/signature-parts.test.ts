@@ -2,6 +2,7 @@
 import test from 'ava';
 import { checkFormPolicy } from '../../../agent/object/s3/form-policy.ts';
 import { accessOfForm, openSignForm } from '../../../agent/object/s3/form-sign-in.ts';
+import { operations } from '../../../agent/object/s3/operations.ts';
 import { accessOf, parseClaim } from '../../../agent/object/s3/sign/claim.ts';
 import { joinedHeaders } from '../../../agent/object/s3/sign/headers.ts';
 import { rawAsk } from '../../../agent/object/s3/sign/raw-ask.ts';
@@ -108,6 +109,29 @@ test('version 2 signs every subresource, sorted, and the x-amz headers', (t) => 
   t.deepEqual(signed('/bb?acl'), [`${head}/bb?acl`, `${head}/bb/?acl`, `${head}/bb?acl?acl`]);
   const headers = 'x-amz-date,d,Date,e,X-Amz-A, 1,x-amz-a,2,x-amz-z,z,Content-MD5,m'.split(',');
   t.deepEqual(signed('/b/k/', headers), ['PUT\nm\n\n\nx-amz-a:1,2\nx-amz-date:d\nx-amz-z:z\n/b/k/']);
+});
+
+test('no parameter that selects an operation or changes its effect can be added under version 2', (t) => {
+  const ofListings =
+    `list-type prefix delimiter encoding-type marker key-marker version-id-marker upload-id-marker
+    part-number-marker start-after continuation-token fetch-owner bucket-region max-keys max-uploads max-parts max-buckets`.split(
+      /\s+/,
+    );
+  const names = Object.values(operations).flatMap(({ subresource, inputs }) => [
+    subresource,
+    ...[...inputs].filter((input) => /^(\?|x-amz-)/.test(input)).map((input) => input.replace('?', '')),
+  ]);
+  const signed = (query) =>
+    stringsToSignV2(rawAsk('PUT', `/b/k?${query}`, []), { place: 'query', atMs: 0 }, '');
+  const [plain] = signed('Expires=0');
+  for (const name of new Set(names).difference(new Set(['', ...ofListings])))
+    for (const spelled of [name, `${name}=1`, `%${name.charCodeAt(0).toString(16)}${name.slice(1)}`])
+      for (const query of [`Expires=0&${spelled}`, `${spelled}&Expires=0`, `?${spelled}&Expires=0`])
+        t.false(signed(query).includes(plain), query);
+  t.true(
+    signed('retention&versionId=v').includes('PUT\n\n\n0\n/b/k?retention?versionId=v'),
+    'as botocore signs',
+  );
 });
 
 test('parameters count as headers only in a presigned URL, and checksums never', (t) => {

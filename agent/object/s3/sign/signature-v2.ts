@@ -6,8 +6,20 @@ import { createHmac } from 'node:crypto';
 import type { ClaimV2 } from './claim.ts';
 import type { RawAsk } from './raw-ask.ts';
 
-/** Parameters that name a part of the resource and are signed with it. Others are not signed at all. */
+/** Subresources that version 2 does not list. Unsigned, they would turn a signed request into another operation. */
+const laterSubresources: readonly string[] = [
+  'attributes',
+  'encryption',
+  'legal-hold',
+  'ownershipControls',
+  'policyStatus',
+  'publicAccessBlock',
+  'retention',
+];
+
+/** Parameters that name a part of the resource and are signed with it. The others only shape a listing. */
 const signedParameters: ReadonlySet<string> = new Set([
+  ...laterSubresources,
   'accelerate',
   'acl',
   'analytics',
@@ -57,11 +69,15 @@ const decoded = (text: string): string => {
 };
 
 const signedQuery = (query: string): string => {
+  // Names are read as routing reads them: decoded, and without a second question mark.
   const pairs = query
+    .replace(/^\?/, '')
     .split('&')
     .map((pair) => {
       const at = pair.indexOf('=');
-      return at < 0 ? { name: pair } : { name: pair.slice(0, at), value: decoded(pair.slice(at + 1)) };
+      return at < 0
+        ? { name: decoded(pair) }
+        : { name: decoded(pair.slice(0, at)), value: decoded(pair.slice(at + 1)) };
     })
     .filter(({ name }) => signedParameters.has(name))
     .sort((a, b) => (a.name < b.name ? -1 : a.name > b.name ? 1 : 0))
@@ -104,13 +120,13 @@ export const stringsToSignV2 = (ask: RawAsk, claim: ClaimV2, bucket: string): re
   const path = `${bucket === '' ? '' : `/${bucket}`}${ask.path}`;
   const isBucket = /^\/[^/]+\/?$/.test(path);
   const bare = isBucket ? path.replace(/\/$/, '') : path;
+  const paths = [path, ...(isBucket ? [path === bare ? `${bare}/` : bare] : [])];
+  const resources = paths.map((one) => one + signedQuery(ask.query));
   const [first = ''] = ask.query.split('&');
-  const paths = [
-    path,
-    ...(isBucket ? [path === bare ? `${bare}/` : bare] : []),
-    ...(first === '' ? [] : [`${bare}?${first}`]),
-  ];
-  return paths.map((one) => `${head}${one}${signedQuery(ask.query)}`);
+  // botocore has the later subresources only in the path.
+  const again = laterSubresources.includes(first) ? ask.query.slice(first.length) : ask.query;
+  if (first !== '') resources.push(`${bare}?${first}${signedQuery(again)}`);
+  return resources.map((resource) => head + resource);
 };
 
 /** Base64. */
