@@ -8,6 +8,7 @@ import { type ByteRange, parseRange } from '../read/byte-range.ts';
 import type { MultipartRow, PartRow } from '../records.ts';
 import { isOneVault, type Seal } from '../seal.ts';
 import { withRoom } from '../use-case/room.ts';
+import type { Target } from '../use-case/store-object.ts';
 import type { S3Ask, S3Context } from './ask.ts';
 import { timeText, xmlAnswer } from './bucket.ts';
 import { copySourceOf, openSource, sourceVersionHeader } from './copy.ts';
@@ -50,6 +51,26 @@ const storedAs = async (
   return isSummed && /^[\da-f]{32}$/.test(found.md5) ? found : undefined;
 };
 
+/**
+ * A part that is sent again counts once. Its earlier copies stay stored until the upload ends, so they are free only up to
+ * the upload's own size. Any copy can be completed, so of the other parts the largest counts.
+ */
+const forPart = ({ multiparts }: S3Context, ask: S3Ask, target: Target, number: number, bytes: number) => ({
+  ...target,
+  async spareBytes(): Promise<number> {
+    const { upload } = await multiparts.get(target.place, uploadIdOf(ask));
+    const largest = new Map<number, number>();
+    let storedBytes = 0;
+    for await (const part of multiparts.walkParts(upload)) {
+      storedBytes += part.bytes;
+      if (part.number !== number)
+        largest.set(part.number, Math.max(part.bytes, largest.get(part.number) ?? 0));
+    }
+    const otherBytes = largest.values().reduce((sum, one) => sum + one, 0);
+    return Math.min(storedBytes - otherBytes, otherBytes + bytes);
+  },
+});
+
 export const copyPart = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
   const number = parsePartNumber(ask.query.get('partNumber'));
   const target = await openUpload(context, ask);
@@ -72,7 +93,8 @@ export const copyPart = async (context: S3Context, ask: S3Ask): Promise<ApiAnswe
     return now?.row.upload === row.upload && now.row.heldBy === row.heldBy;
   };
   const bytes = range ? range.end - range.start : thing.bytes;
-  const part: PartRow = await withRoom(context, target, bytes, async (room) => {
+  const destination = forPart(context, ask, target, number, bytes);
+  const part: PartRow = await withRoom(context, destination, bytes, async (room) => {
     if (stored)
       return room.take().then(() => context.multiparts.share(place, uploadId, number, stored, stands));
     const read = (): AsyncIterable<Uint8Array> => room.pass(thing.read(range ?? {}));
@@ -99,7 +121,7 @@ export const putPart = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer
   const bytes = announcedBytes(ask);
   const uploadId = uploadIdOf(ask);
   let seal: Seal | undefined;
-  const part = await withRoom(context, target, bytes, (room) =>
+  const part = await withRoom(context, forPart(context, ask, target, number, bytes), bytes, (room) =>
     context.multiparts.put(target.place, uploadId, {
       ...{ number, bytes, md5: ask.md5, signal: ask.signal },
       source: room.pass(ask.body),

@@ -25,6 +25,8 @@ interface Destination {
   readonly place: { readonly project: string };
   readonly container: ContainerRow;
   readonly account: AccountRow | undefined;
+  /** Stored bytes that do not count against this write. Asked for only if it does not fit otherwise. */
+  readonly spareBytes?: () => Promise<number>;
 }
 
 export interface Room {
@@ -100,6 +102,14 @@ const quotaReader =
     return (added) => (fits(added, left) ? undefined : overQuota());
   };
 
+const widened = ({ queue, readLeft }: Bound, spareBytes: number): Bound => ({
+  queue,
+  async readLeft() {
+    const { count, bytes } = await readLeft();
+    return { count, bytes: bytes + spareBytes };
+  },
+});
+
 /** `bytes` is the announced length, if there is one. Throws TOO_LARGE and DISK_FULL. */
 export const withRoom = async <Result>(
   context: Context,
@@ -109,8 +119,16 @@ export const withRoom = async <Result>(
 ): Promise<Result> => {
   requireRoom(context.members, action);
   const bounds: (Bound & { readonly left: Amounts })[] = [];
-  for (const bound of boundsOf(context, destination)) bounds.push({ ...bound, left: await bound.readLeft() });
-  if (!bounds.every(({ left }) => fits({ count: 1, bytes: bytes ?? 0 }, left))) throw overQuota();
+  const added = { count: 1, bytes: bytes ?? 0 };
+  for (let bound of boundsOf(context, destination)) {
+    let left = await bound.readLeft();
+    if (!fits(added, left) && destination.spareBytes) {
+      bound = widened(bound, await destination.spareBytes());
+      left = await bound.readLeft();
+    }
+    if (!fits(added, left)) throw overQuota();
+    bounds.push({ ...bound, left });
+  }
   const bytesMax = Math.min(objectBytesMax, ...bounds.map(({ left }) => left.bytes));
   const boundsNear = (length: number): readonly Bound[] =>
     bounds.filter(({ left }) => !fits({ count: smallWriteRatio, bytes: length * smallWriteRatio }, left));

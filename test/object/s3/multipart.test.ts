@@ -548,3 +548,18 @@ test('parts count against the quota of their bucket, one by one and in sum', asy
   await setQuota('5');
   t.is((await call('POST', path, { body })).status, 200);
 });
+
+test('a part that is sent again counts once, but cannot fill the disks', async (t) => {
+  const { call, swift } = await serveS3(t);
+  await fetch(`${swift}/reef`, {
+    method: 'PUT',
+    headers: { 'x-auth-token': 'member:p1', 'x-container-meta-quota-bytes': '11' },
+  });
+  const path = `/reef/a?uploadId=${text((await call('POST', '/reef/a?uploads')).xml, 'UploadId')}`;
+  const send = async (number, body) => (await call('PUT', `${path}&partNumber=${number}`, { body })).status;
+  for (const number of [1, 2, 2]) t.is(await send(number, 'hello'), 200);
+  t.is(await send(3, 'ab'), 400);
+  t.is(await send(3, 'a'), 200);
+  t.is(await send(2, 'hello'), 200);
+  t.is(await send(2, 'hello'), 400);
+});
