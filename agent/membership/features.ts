@@ -182,7 +182,7 @@ export const featureTable = {
   /** An older host cannot read such a policy, and would refuse every request to its bucket. */
   requestConditionKeys: [
     12,
-    'The condition keys `aws:PrincipalArn`, `s3:TlsVersion`, `s3:signatureAge` and `s3:object-lock-*`',
+    'The condition keys `aws:PrincipalArn`, `s3:TlsVersion`, `s3:signatureAge`, `s3:ObjectCreationOperation` and `s3:object-lock-*`',
   ],
 } as const satisfies Record<string, readonly [level: number, title: string]>;
 

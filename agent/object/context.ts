@@ -214,6 +214,12 @@ const allow = async (
   if (isStranger(caller.principal, target.project) && isSuspended(await context.standingOf(target.project)))
     throw refusalOf(caller.principal);
   await checkLimits(context, use, target, caller, row);
+  // In a container that never had versions, the version `null` is only another name for the object.
+  if (!row?.versions && caller.action?.includes('ObjectVersion')) {
+    const action = caller.action.replace('Version', '');
+    await checkLimits(context, use, target, { ...caller, action }, row);
+    await checkNotDenied(context, action, target, caller, row);
+  }
   if (await policyAllows(context, actionFor(use, caller), target, caller, row)) return;
   const { principal } = caller;
   const isForeign = principal !== undefined && isStranger(principal, target.project);

@@ -14,13 +14,14 @@ const secrets = {
 const inputsText = (inputs) =>
   [...new Set(inputs.map((input) => code(input.replace(/^x-amz-grant-.*/, 'x-amz-grant-*'))))].join(', ');
 
-const needText = ({ action, versionAction, when, reveals, isOwnersOnly }) =>
+const needText = ({ action, versionAction, when, reveals, isOwnersOnly, isInitiators }) =>
   [
     code(action.slice('s3:'.length)),
     versionAction && `(${code(versionAction.slice('s3:'.length))})`,
     when && `with ${inputsText(when)}`,
     reveals && secrets[reveals],
     isOwnersOnly && 'as the owner',
+    isInitiators && 'unless the user began the upload',
   ]
     .filter(Boolean)
     .join(' ');

@@ -91,7 +91,9 @@ export const parseCondition = (
   return {
     key: key.toLowerCase(),
     operator: name,
-    wanted,
+    // A copy's source is compared without its optional leading slash.
+    wanted:
+      key.toLowerCase() === 's3:x-amz-copy-source' ? wanted.map((text) => text.replace(/^\//, '')) : wanted,
     test,
     isNegated: opposite !== undefined,
     ifExists: exists !== undefined,

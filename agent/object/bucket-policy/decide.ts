@@ -7,7 +7,7 @@ import { isOnlyStaff, type Principal } from '../../http/port.ts';
 import { policiesKeptMax } from '../limits.ts';
 import { conditionHolds } from './condition.ts';
 import { parsePolicy, type Statement, serviceName } from './document.ts';
-import type { Facts } from './facts.ts';
+import { creationFact, type Facts } from './facts.ts';
 import { matchesPattern } from './pattern.ts';
 
 export interface PolicyRequest {
@@ -52,8 +52,9 @@ const filler =
 
 export const decidePolicy = (
   statements: readonly Statement[],
-  { principal, service, action, bucket, key, facts }: PolicyRequest,
+  { principal, service, action, bucket, key, facts: known }: PolicyRequest,
 ): Verdict => {
+  const facts: Facts = action === 's3:PutObject' ? new Map([[creationFact, ['true']], ...known]) : known;
   const names = [
     ...(principal && !isOnlyStaff(principal) ? namesOf(principal) : []),
     ...(service === undefined ? [] : [serviceName(service)]),

@@ -17,11 +17,15 @@ const always = [
   's3:x-amz-content-sha256',
 ];
 
+/** Of `s3:PutObject`: false for the steps of a multipart upload before its completion. */
+export const creationFact = 's3:objectcreationoperation';
+
 /** An agent before format level 12 cannot read a policy that names one of these. */
 export const laterFacts = [
   'aws:principalarn',
   's3:tlsversion',
   's3:signatureage',
+  creationFact,
   's3:object-lock-mode',
   's3:object-lock-retain-until-date',
   's3:object-lock-remaining-retention-days',
@@ -100,6 +104,7 @@ export interface Known {
   readonly headers: Readonly<Record<string, string | readonly string[] | undefined>>;
   /** The value of one of `factInputs`, if it takes effect: an ignored header must satisfy no condition. */
   input(name: string): string | undefined;
+  readonly isPreparation?: boolean | undefined;
   /** Absent for what another service reads on a caller's behalf. */
   readonly remoteAddress?: string;
   readonly isSecure?: boolean;
@@ -116,6 +121,7 @@ export const factsOf = ({
   project,
   headers: given,
   input,
+  isPreparation,
   remoteAddress,
   isSecure,
   tlsVersion,
@@ -144,8 +150,11 @@ export const factsOf = ({
   if (signature?.version) add('s3:signatureversion', signature.version === 4 ? 'AWS4-HMAC-SHA256' : 'AWS');
   if (signature?.version === 4 && signature.place !== 'header' && signature.atMs !== undefined)
     add('s3:signatureage', String(Math.max(0, nowMs - signature.atMs)));
-  if (signature?.version) add('s3:x-amz-content-sha256', given['x-amz-content-sha256']);
+  if (signature?.version) add('s3:x-amz-content-sha256', given['x-amz-content-sha256'] ?? 'UNSIGNED-PAYLOAD');
+  if (isPreparation) add(creationFact, 'false');
   for (const header of headers) add(`s3:${header}`, input(header));
+  // Amazon takes only `*`, so policies rely on the key to prevent overwrites, which an ETag does not.
+  if (input('if-none-match') !== '*') facts.delete('s3:if-none-match');
   for (const header of lockHeaders) add(header.replace('x-amz-', 's3:'), input(header));
   const untilMs = Date.parse(input('x-amz-object-lock-retain-until-date') ?? '');
   if (!Number.isNaN(untilMs))

@@ -98,8 +98,9 @@ export const checkCount = (grants: readonly AclGrant[]): readonly AclGrant[] => 
   return grants;
 };
 
-/** Access lists do not count in the bucket; of those that may come with an object one says nothing else. */
-const isVoid = (headers: Headers): boolean => headers['x-amz-acl'] === 'bucket-owner-full-control';
+/** Does a new object's ACL only give the bucket's owner full control? `private` does when the owner uploads. */
+export const isOwnersAcl = ({ 'x-amz-acl': name }: Headers, isByOwner: boolean): boolean =>
+  name === 'bucket-owner-full-control' || (name === 'private' && isByOwner);
 
 /**
  * What a bucket lets be granted: to a new object by headers, or by changing a list. Throws AccessControlListNotSupported,
@@ -108,11 +109,9 @@ const isVoid = (headers: Headers): boolean => headers['x-amz-acl'] === 'bucket-o
 export const checkGrants = (
   grants: readonly AclGrant[] | undefined,
   settings: BucketSettings | undefined,
-  headers: Headers = {},
 ): void => {
   if (!grants) return;
-  if (settings?.ownership === 'BucketOwnerEnforced' && !isVoid(headers))
-    throw s3Error('AccessControlListNotSupported');
+  if (settings?.ownership === 'BucketOwnerEnforced') throw s3Error('AccessControlListNotSupported');
   if (settings?.publicAccess?.blockAcls && grants.some(isPublicGrant))
     throw s3Error('AccessDenied', 'Public access lists are blocked for this bucket');
 };

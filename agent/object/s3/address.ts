@@ -59,3 +59,11 @@ export const addressOf = (path: string, hostBucket: string): Address => {
   if (slash < 0) return { bucket: text, key: '' };
   return { bucket: text.slice(0, slash), key: checkKey(text.slice(slash + 1)) };
 };
+
+/** `x-amz-copy-source: /bucket/key?versionId=id`, percent-encoded; as on Amazon, `+` is a space. Throws InvalidURI, KeyTooLongError. */
+export const parseCopySource = (header: string): Address & { readonly versionId: string | undefined } => {
+  const [path = '', id] = header
+    .replaceAll(/[+\x80-\xff]/g, (byte) => (byte === '+' ? ' ' : `%${byte.charCodeAt(0).toString(16)}`))
+    .split(/\?versionId=(.*)$/s);
+  return { ...addressOf(path, ''), versionId: id && decodePath(id) };
+};

@@ -10,7 +10,7 @@ import type { Place } from '../place.ts';
 import { accountKey, type ContainerRow } from '../records.ts';
 import { aheadOf, type Target } from '../use-case/store-object.ts';
 import { checkGrantees } from './acl-grantee.ts';
-import { checkGrants, grantsAsked } from './acl-request.ts';
+import { checkGrants, grantsAsked, isOwnersAcl } from './acl-request.ts';
 import type { S3Ask, S3Context } from './ask.ts';
 import type { Bucket } from './found-bucket.ts';
 import { checkPermissions } from './permissions.ts';
@@ -123,7 +123,7 @@ export const openTarget = async (
     key: ask.key,
   });
   const grants = grantsAsked(ask.headers);
-  checkGrants(grants, bucket.row.bucket, ask.headers);
+  if (!isOwnersAcl(ask.headers, bucket.project === own)) checkGrants(grants, bucket.row.bucket);
   await checkGrantees(context, grants);
   const account = await (bucket.project === own ? ownAccount : accounts.get(bucket.project, accountKey));
   return { place: placeIn(bucket, ask.key, ask.caller.asker), container: bucket.row, account, ahead };

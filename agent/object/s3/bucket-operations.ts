@@ -62,7 +62,7 @@ export const bucketOperations = {
   ListObjectVersions: onBucket(
     'GET ?versions',
     listVersions,
-    lists('ListBucketVersions'),
+    inspects('ListBucketVersions', { grant: 'READ' }),
     keyListInputs,
     words('?key-marker ?version-id-marker'),
   ),

@@ -2,6 +2,7 @@
 import type { Caller } from '../access/access-list.ts';
 import { type Facts, factsOf } from '../bucket-policy/facts.ts';
 import { askerOf } from '../model/asker.ts';
+import { parseCopySource } from './address.ts';
 import type { S3Ask } from './ask.ts';
 import type { Input } from './operation.ts';
 import type { Headers } from './sign/headers.ts';
@@ -14,6 +15,14 @@ export const inputOf = ({ operation, stated, headers, query }: Request, input: I
   return input.startsWith('?') ? (query.get(input.slice(1)) ?? undefined) : headers[input];
 };
 
+/** A source can be spelled in many ways. Conditions see one: `bucket/key`, decoded. */
+const factInputOf = (ask: Request, input: Input): string | undefined => {
+  const value = inputOf(ask, input);
+  if (value === undefined || input !== 'x-amz-copy-source') return value;
+  const { bucket, key } = parseCopySource(value);
+  return `${bucket}/${key}`;
+};
+
 const factsAbout =
   (ask: Request) =>
   (project: string, nowMs: number): Facts =>
@@ -22,7 +31,8 @@ const factsAbout =
       signature: ask.signature,
       project,
       headers: ask.headers,
-      input: (name) => inputOf(ask, name),
+      input: (name) => factInputOf(ask, name),
+      isPreparation: ask.operation.isPreparation,
       remoteAddress: ask.remoteAddress,
       isSecure: ask.isSecure,
       tlsVersion: ask.tlsVersion,

@@ -7,7 +7,7 @@ import { isJoined, type ObjectRow } from '../object-row.ts';
 import { checkConditions } from '../read/conditions.ts';
 import { httpSeconds } from '../time.ts';
 import { copyCheck, copyInto, storeInto } from '../use-case/store-object.ts';
-import { addressOf, decodePath } from './address.ts';
+import { parseCopySource } from './address.ts';
 import { record, type S3Ask, type S3Context } from './ask.ts';
 import { timeText, xmlAnswer } from './bucket.ts';
 import { findBucket, openTarget, placeIn } from './bucket-access.ts';
@@ -37,12 +37,9 @@ import { element, root } from './xml.ts';
 
 export const sourceVersionHeader = 'x-amz-copy-source-version-id';
 
-/** `x-amz-copy-source: /bucket/key?versionId=id`, percent-encoded; as on Amazon, `+` is a space. Throws InvalidArgument. */
+/** Throws InvalidArgument. */
 export const copySourceOf = ({ headers }: S3Ask): ObjectName => {
-  const [path = '', id] = (headers['x-amz-copy-source'] ?? '')
-    .replaceAll(/[+\x80-\xff]/g, (byte) => (byte === '+' ? ' ' : `%${byte.charCodeAt(0).toString(16)}`))
-    .split(/\?versionId=(.*)$/s);
-  const { bucket, key } = addressOf(path, '');
+  const { bucket, key, versionId } = parseCopySource(headers['x-amz-copy-source'] ?? '');
   if (bucket === '' || key === '')
     throw s3Error(
       'InvalidArgument',
@@ -51,7 +48,7 @@ export const copySourceOf = ({ headers }: S3Ask): ObjectName => {
   return {
     bucket,
     key,
-    versionId: id === undefined ? undefined : parseVersionId(decodePath(id)),
+    versionId: versionId === undefined ? undefined : parseVersionId(versionId),
     isSource: true,
   };
 };

@@ -18,7 +18,7 @@ export const inspects = need('bucket', 'readAccount');
 export const manages = need('bucket', 'writeContainer');
 export const reads = need('object', 'readObject');
 export const writes = need('object', 'writeObject');
-/** A lock outlasts the owner's own rights, so a write ACL does not give these. */
+/** A write ACL does not give these: a lock outlasts the owner's own rights, and tags or an ACL can open the owner's object. */
 export const controls = need('object', 'writeContainer');
 
 /** `GetObjectAcl` is `GetObjectVersionAcl` for a version. */
@@ -48,5 +48,6 @@ export const operation =
       refuses: inputs.filter(input.refusalOf),
     };
   };
+export const preparing = (one: ServedOperation): ServedOperation => ({ ...one, isPreparation: true });
 export const owner = 'x-amz-expected-bucket-owner';
 export const onBucket = operation('bucket', [owner]);

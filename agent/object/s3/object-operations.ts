@@ -9,6 +9,7 @@ import {
   onBucket,
   operation,
   owner,
+  preparing,
   reads,
   versioned,
   writes,
@@ -143,13 +144,13 @@ export const objectOperations = {
   PutObjectTagging: onObject(
     'PUT ?tagging',
     tagging.putObjectTagging,
-    versioned(writes('PutObjectTagging')),
+    versioned(controls('PutObjectTagging')),
     [...ofVersion, ...digests],
   ),
   DeleteObjectTagging: onObject(
     'DELETE ?tagging',
     tagging.deleteObjectTagging,
-    versioned(writes('DeleteObjectTagging')),
+    versioned(controls('DeleteObjectTagging')),
     '?versionId',
   ),
   GetObjectRetention: onObject(
@@ -178,19 +179,25 @@ export const objectOperations = {
     digests,
   ),
 
-  CreateMultipartUpload: onObject('POST ?uploads', createUpload, uploading, [
-    ...input.newObject,
-    input.tagging,
-    payer,
-    'x-amz-checksum-algorithm',
-    'x-amz-checksum-type',
-  ]),
-  UploadPart: onObject('PUT ?uploadId', putPart, put, '?partNumber', bodyInputs, input.customerKey),
-  UploadPartCopy: onObject(
-    'PUT ?uploadId',
-    copyPart,
-    [put, source, absence],
-    [...input.copySource, ...input.customerKey, '?partNumber', 'x-amz-copy-source-range', payer],
+  CreateMultipartUpload: preparing(
+    onObject('POST ?uploads', createUpload, uploading, [
+      ...input.newObject,
+      input.tagging,
+      payer,
+      'x-amz-checksum-algorithm',
+      'x-amz-checksum-type',
+    ]),
+  ),
+  UploadPart: preparing(
+    onObject('PUT ?uploadId', putPart, put, '?partNumber', bodyInputs, input.customerKey),
+  ),
+  UploadPartCopy: preparing(
+    onObject(
+      'PUT ?uploadId',
+      copyPart,
+      [put, source, absence],
+      [...input.copySource, ...input.customerKey, '?partNumber', 'x-amz-copy-source-range', payer],
+    ),
   ),
   CompleteMultipartUpload: onObject(
     'POST ?uploadId',
@@ -199,14 +206,16 @@ export const objectOperations = {
     [...input.writeConditions, ...input.customerKey, ...input.checksums, ...input.otherPartChecksums],
     ['x-amz-checksum-type', 'x-amz-mp-object-size', payer],
   ),
-  AbortMultipartUpload: onObject('DELETE ?uploadId', abortUpload, writes('AbortMultipartUpload'), [
-    'x-amz-if-match-initiated-time',
-    payer,
-  ]),
-  ListParts: onObject('GET ?uploadId', listParts, lists('ListMultipartUploadParts', { on: 'object' }), [
-    ...input.customerKey,
-    '?max-parts',
-    '?part-number-marker',
-    payer,
-  ]),
+  AbortMultipartUpload: onObject(
+    'DELETE ?uploadId',
+    abortUpload,
+    writes('AbortMultipartUpload', { isInitiators: true }),
+    ['x-amz-if-match-initiated-time', payer],
+  ),
+  ListParts: onObject(
+    'GET ?uploadId',
+    listParts,
+    lists('ListMultipartUploadParts', { on: 'object', isInitiators: true }),
+    [...input.customerKey, '?max-parts', '?part-number-marker', payer],
+  ),
 };

@@ -22,6 +22,8 @@ export interface Need {
   readonly grant?: Permission;
   /** No policy or ACL gives it to others. */
   readonly isOwnersOnly?: true;
+  /** Whoever began the multipart upload has it too. */
+  readonly isInitiators?: true;
   /** It is needed only with one of these inputs. */
   readonly when?: readonly Input[];
   /** Without it the request goes on, and its answer leaves this out. */
@@ -34,6 +36,8 @@ export interface Operation {
   readonly target: 'account' | 'bucket' | 'object';
   /** The name in the query that selects it, or ''. */
   readonly subresource: string;
+  /** It adds to a multipart upload, and makes no object yet. */
+  readonly isPreparation?: true;
   /** The first is that of the operation itself. */
   readonly needs: readonly Need[];
   /** Those that take effect, and those that `inputs.ts` refuses or ignores. */

@@ -1,10 +1,11 @@
 /** Checks a request against the permissions that its operation declares in `operations.ts`. */
 import { hasCode, ShoalError } from '../../../proto/error.ts';
+import { hasRole } from '../../http/port.ts';
 import { isOwner } from '../access/access.ts';
-import { actsFor, grantsAllow } from '../access/grants-allow.ts';
+import { accountOwnerRoles, actsFor, grantsAllow } from '../access/grants-allow.ts';
 import { checkAllowed, isUnrestricted } from '../context.ts';
 import type { ObjectRow } from '../object-row.ts';
-import type { ContainerRow } from '../records.ts';
+import { type ContainerRow, multipartKey } from '../records.ts';
 import type { S3Ask, S3Context } from './ask.ts';
 import { inputOf } from './caller.ts';
 import { isAsked } from './inputs.ts';
@@ -39,6 +40,25 @@ const isGranted = async (
   return true;
 };
 
+const isInitiator = async (
+  { records }: S3Context,
+  { principal, query }: S3Ask,
+  { isInitiators, use }: Need,
+  { bucket, key }: Resource,
+): Promise<boolean> => {
+  if (!isInitiators || !principal || !bucket.row) return false;
+  if (use === 'writeObject' && !hasRole(principal, ...accountOwnerRoles)) return false;
+  const upload = await records.multiparts.get(bucket.row.id, multipartKey(key, query.get('uploadId') ?? ''));
+  return upload?.initiator?.id === principal.user.id;
+};
+
+const withoutAcls = (row: ContainerRow): ContainerRow => ({
+  ...row,
+  readList: '',
+  writeList: '',
+  bucket: { ...row.bucket, grants: undefined },
+});
+
 /** Undefined: the caller has it. A grant may allow what policies and roles do not, but a denial has the last word. */
 const refusalOf = async (
   context: S3Context,
@@ -52,13 +72,17 @@ const refusalOf = async (
     return new ShoalError('FORBIDDEN', 'Only the owner may');
   const target =
     need.on === 'bucket' ? { project, container } : { project, container, object: key, versionId };
+  // The ACLs of a bucket or container cover only current objects.
+  const rules = row?.versions && versionId !== undefined && need.on !== 'bucket' ? withoutAcls(row) : row;
   const action = (versionId === undefined ? undefined : need.versionAction) ?? need.action;
   try {
-    await checkAllowed(context, need.use, target, { ...ask.caller, action }, row);
+    await checkAllowed(context, need.use, target, { ...ask.caller, action }, rules);
     return undefined;
   } catch (thrown) {
     if (!hasCode(thrown, 'NOT_AUTHENTICATED', 'FORBIDDEN')) throw thrown;
-    return thrown.details.isDenied !== true && (await isGranted(ask, need, resource)) ? undefined : thrown;
+    if (thrown.details.isDenied === true) return thrown;
+    if (await isGranted(ask, need, resource)) return undefined;
+    return (await isInitiator(context, ask, need, resource)) ? undefined : thrown;
   }
 };
 

@@ -5,7 +5,7 @@ import type { ApiAnswer } from '../../http/port.ts';
 import { latestMs } from '../../runtime/deletion.ts';
 import { anewIfReplaced } from '../access/judged-object.ts';
 import { type Context, checkAllowed, openContainer } from '../context.ts';
-import { headerText, manifestHeader, metadataHeaders } from '../metadata.ts';
+import { headerText, type Metadata, manifestHeader, metadataHeaders } from '../metadata.ts';
 import { parseWanted, rawManifest } from '../multipart/manifest.ts';
 import { accountOf, encodePath, type ObjectPath, parseCopyPath, projectOf } from '../name.ts';
 import { isJoined, type NewFacts, type ObjectRow } from '../object-row.ts';
@@ -27,6 +27,8 @@ interface Destination {
   readonly path: ObjectPath;
   readonly target: Target;
   readonly check: Check | undefined;
+  /** What a policy's conditions see of the copy. */
+  readonly inputs: Metadata;
 }
 
 const withoutManifest = (facts: NewFacts): NewFacts => {
@@ -79,7 +81,7 @@ const checkTags = async (
   const { caller } = asked(request);
   const action = versionId === undefined ? 's3:GetObjectTagging' : 's3:GetObjectVersionTagging';
   await openContainer(context, 'readObject', { ...path, versionId }, { ...caller, action });
-  const facts = factsAbout(request, { 'x-amz-tagging': tagging });
+  const facts = factsAbout(request, { ...to.inputs, 'x-amz-tagging': tagging });
   for (const action of ['s3:PutObject', 's3:PutObjectTagging'])
     await checkAllowed(context, 'writeObject', to.path, { ...caller, action, facts }, to.target.container);
 };
@@ -127,7 +129,8 @@ const copyOnce = async (
   const reader = readerOf(context, request);
   const versionId = versionAsked(request);
   const follow = request.query.get('symlink') !== 'get';
-  const opening = openTarget(context, to, caller);
+  const inputs = { 'x-amz-copy-source': `${from.container}/${from.object}` };
+  const opening = openTarget(context, to, { ...caller, facts: factsAbout(request, inputs) });
   // What is wrong with the source is told first, whatever comes first.
   opening.catch(() => {});
   const found = await findObject(reader, from, { versionId, follow });
@@ -136,7 +139,7 @@ const copyOnce = async (
   const condition = await checkPutConditions(context, destinationConditions(request), target.place);
   const whole = { ...found, versionId: found.isLinked ? undefined : versionId };
   const check = copyCheck(whole, target.place, condition.check);
-  const done = await copyRow(context, request, whole, { path: to, target, check });
+  const done = await copyRow(context, request, whole, { path: to, target, check, inputs });
   record(context, request, 'object.copy', to, {
     from: `${from.container}/${from.object}`,
     bytes: done.row.bytes,

@@ -64,9 +64,13 @@ test('a condition can ask for each thing that is known of a request', (t) => {
     server-side-encryption-aws-kms-key-id`
     .split(/\s+/)
     .map((name) => `x-amz-${name}`)
-    .concat('if-match', 'if-none-match');
+    .concat('if-match');
   const known = { principal, project: 'p1', remoteAddress: '::ffff:10.0.0.1', isSecure: true, nowMs: noonMs };
-  const inputs = { ...Object.fromEntries(asked.map((name) => [name, 'h'])), '?delimiter': '/' };
+  const inputs = {
+    ...Object.fromEntries(asked.map((name) => [name, 'h'])),
+    '?delimiter': '/',
+    'if-none-match': '*',
+  };
   const facts = (more) => factsOf({ ...known, headers: {}, input: () => undefined, ...more });
   const all = facts({
     input: (name) => inputs[name],
@@ -80,7 +84,7 @@ test('a condition can ask for each thing that is known of a request', (t) => {
     s3:signatureversion=AWS4-HMAC-SHA256 s3:signatureage=5 s3:x-amz-content-sha256=h`;
   t.deepEqual(
     [...all].map((pair) => pair.join('=')),
-    [...expected.split(/\s+/), ...asked.map((name) => `s3:${name}=h`)],
+    [...expected.split(/\s+/), ...asked.map((name) => `s3:${name}=h`), 's3:if-none-match=*'],
   );
   t.true(all.keys().every(isKnownFact));
   const signed = (signature) =>

@@ -134,7 +134,7 @@ test('acl: a new bucket may come with one', async (t) => {
     'AccessControlListNotSupported',
   );
   t.is((await call('PUT', '/shut/a', { body: 'x', ...acl('bucket-owner-full-control') })).status, 200);
-  for (const path of ['/shut?acl', '/shut/a?acl', '/shut/b'])
+  for (const path of ['/shut?acl', '/shut/a?acl'])
     t.is((await call('PUT', path, acl('private'))).code, 'AccessControlListNotSupported', path);
 });
 

@@ -86,7 +86,11 @@ test('a lock comes with each kind of copy, and only who may bypass it deletes th
     Action: 's3:BypassGovernanceRetention',
     Resource: 'arn:aws:s3:::reef/*',
   };
-  const retaining = { ...Statement, Principal: { AWS: ['p2', 'p3'] }, Action: 's3:PutObjectRetention' };
+  const retaining = {
+    ...Statement,
+    Principal: { AWS: ['p2', 'p3'] },
+    Action: ['s3:PutObjectRetention', 's3:DeleteObjectVersion'],
+  };
   await call('PUT', '/reef?policy', { body: JSON.stringify({ Statement: [Statement, retaining] }) });
   for (const seal of [{}, { [sse]: 'AES256' }, key]) {
     const copy = await call('PUT', '/reef/b', {

@@ -4,7 +4,8 @@ import test from 'ava';
 import { operations } from '../../../agent/object/s3/operations.ts';
 import { xmlOf } from '../outline.ts';
 import { openRig } from './permissions/rig.ts';
-import { extras, swiftWays, ways } from './permissions/ways.ts';
+import { extras, plain, swiftWays, ways } from './permissions/ways.ts';
+import { text } from './serve.ts';
 
 const filled = (way, { bucket, version, plainVersion, upload }) => {
   const names = { $B: bucket, $V: version, $P: plainVersion, $U: upload };
@@ -97,6 +98,123 @@ for (const [channel, send] of Object.entries(channels))
     for (const way of ways.filter((one) => applies(channel, one)))
       await tryBoth(t, rig, way, labelOf(way), (...asked) => send(rig, ...asked));
   });
+
+test('the version null evades no denial in a bucket that never had versioning', async (t) => {
+  const rig = await openRig(t);
+  const attempts = [
+    ...ways.map((way) => ({ way, send: (request) => rig.signed(request) })),
+    ...swiftWays.map((way) => ({
+      way,
+      send: ({ method, path, headers }) => rig.swift(method, path, headers),
+    })),
+  ].filter(
+    ({ way }) =>
+      /ObjectVersion/.test(way.action) &&
+      /\$[VP]/.test(JSON.stringify(way)) &&
+      !(way.operation === 'Swift' && way.method === 'PUT'),
+  );
+  for (const { way, send } of attempts) {
+    const { bucket } = await rig.fresh({ isEmpty: true });
+    for (const key of ['a', 'plain'])
+      await rig.call('PUT', `/${bucket}/${key}`, { body: 'hello', headers: { 'x-amz-tagging': 'k=v' } });
+    const upload = text((await rig.call('POST', `/${bucket}/a?uploads`)).xml, 'UploadId');
+    const request = filled(way, { bucket, version: 'null', plainVersion: 'null', upload });
+    for (const action of [way.action, way.action.replace('Version', ''), unrelated]) {
+      await rig.policy(bucket, denial(action, bucket));
+      t.is(isDone(way, await send(request)), action === unrelated, `${labelOf(way)} without ${action}`);
+    }
+  }
+});
+
+test('the version null evades no denial of a temporary key', async (t) => {
+  const { assume, signed } = await openRig(t);
+  const key = await assume({ Effect: 'Allow', NotAction: 's3:GetObject', Resource: '*' });
+  t.is((await signed({ method: 'GET', path: '/open/plain?versionId=null' }, { key })).status, 403);
+});
+
+/** All that an ACL gives another project on what the owner has stored. */
+const listing = [
+  'HeadBucket',
+  'GetBucketLocation',
+  'ListObjects',
+  'ListObjectsV2',
+  'ListMultipartUploads',
+  'ListParts',
+  'GetObjectLockConfiguration',
+  ...`AccelerateConfiguration LifecycleConfiguration Logging NotificationConfiguration Replication RequestPayment Tagging
+    Versioning Website`
+    .split(/\s+/)
+    .map((name) => `GetBucket${name}`),
+];
+const writing = ['DeleteObject', 'UploadPart', 'AbortMultipartUpload'];
+const reading = [
+  'GetObject',
+  'HeadObject',
+  'GetObjectAttributes',
+  'GetObjectTagging',
+  'GetObjectRetention',
+  'GetObjectLegalHold',
+];
+const acls = {
+  'a container ACL': {
+    set: (rig, bucket) =>
+      rig.swift('POST', `/${bucket}`, { 'x-container-read': '.r:*,.rlistings', 'x-container-write': 'p2:*' }),
+    opens: [...listing, ...writing, ...reading],
+  },
+  'a bucket ACL': {
+    set: (rig, bucket) =>
+      rig.call('PUT', `/${bucket}?acl`, {
+        headers: { 'x-amz-grant-read': 'id=p2', 'x-amz-grant-write': 'id=p2' },
+      }),
+    opens: [...listing, ...writing, 'ListObjectVersions'],
+  },
+};
+
+for (const [name, { set, opens }] of Object.entries(acls))
+  test(`${name} opens no version of an object, and changes no tags`, async (t) => {
+    const rig = await openRig(t);
+    const opened = new Set();
+    const naming = ways.filter((way) => /\$[VP]/.test(JSON.stringify(way)));
+    for (const way of [...plain, ...naming]) {
+      const names = await rig.fresh(way);
+      await set(rig, names.bucket);
+      const { method, path, headers, body } = filled(way, names);
+      const answer = await rig.call(method, path, { token: 'member:p2', headers, body });
+      if (isDone(way, answer)) opened.add(plain.includes(way) ? way.operation : labelOf(way));
+    }
+    t.deepEqual([...opened].sort(), opens.toSorted());
+  });
+
+test("an object's own ACL opens that version", async (t) => {
+  const { call, fresh } = await openRig(t);
+  const { bucket, version } = await fresh();
+  await call('PUT', `/${bucket}/a?acl`, { headers: { 'x-amz-acl': 'public-read' } });
+  await call('DELETE', `/${bucket}/a`);
+  t.is((await call('GET', `/${bucket}/a?versionId=${version}`, { token: null })).text, 'hello');
+});
+
+test('whoever began an upload may list and abort it, unless that is denied', async (t) => {
+  const { call, fresh, policy } = await openRig(t);
+  const { bucket, upload: owners } = await fresh();
+  const allowed = { Effect: 'Allow', Action: 's3:PutObject' };
+  await policy(bucket, allowed);
+  const begin = async (token) =>
+    text((await call('POST', `/${bucket}/a?uploads`, { token })).xml, 'UploadId');
+  const statuses = async (upload, token = 'member:p2') => [
+    (await call('GET', `/${bucket}/a?uploadId=${upload}`, { token })).status,
+    (await call('DELETE', `/${bucket}/a?uploadId=${upload}`, { token })).status,
+  ];
+  t.deepEqual(await statuses(owners), [403, 403]);
+  t.deepEqual(await statuses(await begin(null), null), [403, 403]);
+  t.deepEqual(await statuses(await begin('member:p2')), [200, 204]);
+  await policy(
+    bucket,
+    allowed,
+    denial('s3:AbortMultipartUpload', bucket),
+    denial('s3:ListMultipartUploadParts', bucket),
+  );
+  t.deepEqual(await statuses(await begin('member:p2')), [403, 403]);
+});
 
 test('no form sets what its signer is denied, or what the public is not allowed', async (t) => {
   const rig = await openRig(t);

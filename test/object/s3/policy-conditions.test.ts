@@ -67,6 +67,84 @@ test('an input without effect satisfies no condition', async (t) => {
   t.is((await swift('GET', `/${bucket}?path=mine`)).status, 204);
 });
 
+for (const [name, statements] of Object.entries({
+  allows: [
+    { Effect: 'Allow', Action: 's3:PutObject', Condition: { Null: { 's3:if-none-match': 'false' } } },
+    {
+      Effect: 'Allow',
+      Action: 's3:PutObject',
+      Condition: { Bool: { 's3:ObjectCreationOperation': 'false' } },
+    },
+  ],
+  denies: [
+    { Effect: 'Allow', Action: 's3:PutObject' },
+    deny('s3:*', { Null: { 's3:if-none-match': 'true' }, Bool: { 's3:ObjectCreationOperation': 'true' } }),
+  ],
+}))
+  test(`a write-once policy that ${name} admits multipart uploads and no overwrite`, async (t) => {
+    const { bucket, call, rules, status, swift, post } = await open(t);
+    await rules({ Effect: 'Allow', Action: 's3:GetObject' }, ...statements);
+    const token = 'member:p2';
+    const path = `/b?uploadId=${text((await call('POST', `/${bucket}/b?uploads`, { token })).xml, 'UploadId')}`;
+    const source = { 'x-amz-copy-source': `${bucket}/plain` };
+    t.is(await status('PUT', `${path}&partNumber=1`, {}, { token, body: 'hello' }), 200);
+    t.is(await status('PUT', `${path}&partNumber=2`, source, { token }), 200);
+    for (const headers of [{}, { 'if-none-match': '"0"' }]) {
+      t.is(await status('PUT', '/a', headers, { token }), 403);
+      t.is(await status('PUT', '/a', { ...headers, ...source }, { token }), 403);
+      t.is(await status('POST', path, headers, { token, body: completion }), 403);
+      t.is((await swift('PUT', `/${bucket}/a`, { ...headers, 'x-auth-token': token })).status, 403);
+    }
+    t.is((await post(bucket, { key: 'a' }, { isSigned: false })).status, 403);
+    t.is(await status('PUT', '/a', { 'if-none-match': '*' }, { token }), 412);
+    t.is(await status('POST', path, { 'if-none-match': '*' }, { token, body: completion }), 200);
+    t.is(await status('GET', '/b', {}, { token }), 200);
+  });
+
+test('the payload of a presigned URL or a form counts as unsigned', async (t) => {
+  const { bucket, rules, signed, post } = await open(t);
+  await rules(deny('s3:*', { StringEquals: { 's3:x-amz-content-sha256': 'UNSIGNED-PAYLOAD' } }));
+  const request = { method: 'PUT', path: `/${bucket}/b`, body: 'hello' };
+  t.is((await signed(request)).status, 200);
+  t.is((await signed(request, { isUrl: true })).status, 403);
+  t.is((await post(bucket, { key: 'b' })).status, 403);
+});
+
+test("a condition sees a copy's source, however it is spelled", async (t) => {
+  const { bucket, upload, call, rules, status, swift } = await open(t);
+  await call('PUT', '/open/a%20b', { body: 'hello', headers: { 'x-amz-tagging': 'k=v' } });
+  for (const source of ['open/a b', '/open/a b'])
+    for (const [operator, isDenied] of Object.entries({ StringEquals: true, StringNotEquals: false })) {
+      await rules(
+        deny('s3:PutObject', {
+          [operator]: { 's3:x-amz-copy-source': source },
+          Null: { 's3:x-amz-copy-source': 'false' },
+        }),
+      );
+      for (const spelled of ['open/a%20b', '/open/a+b', 'open%2Fa%20b', '%2F%6fpen/a+b?versionId=null'])
+        for (const path of ['/b', `/a?uploadId=${upload}&partNumber=2`])
+          t.is(await status('PUT', path, { 'x-amz-copy-source': spelled }), isDenied ? 403 : 200, spelled);
+      const wanted = isDenied ? 403 : 201;
+      t.is((await swift('COPY', '/open/a%20b', { destination: `${bucket}/b` })).status, wanted);
+      t.is((await swift('PUT', `/${bucket}/b`, { 'x-copy-from': '/open/a%20b' })).status, wanted);
+    }
+});
+
+test("BucketOwnerEnforced accepts the ACL private with the owner's uploads", async (t) => {
+  const { bucket, rules, status, post } = await open(t);
+  await rules({ Effect: 'Allow', Action: 's3:*' });
+  const body = xmlOf('OwnershipControls(Rule(ObjectOwnership=BucketOwnerEnforced))');
+  t.is(await status('PUT', '?ownershipControls', {}, { body }), 200);
+  const acl = { 'x-amz-acl': 'private' };
+  for (const [token, wanted] of Object.entries({ 'member:p1': 200, 'member:p2': 400 })) {
+    t.is(await status('PUT', '/b', acl, { token }), wanted);
+    t.is(await status('POST', '/b?uploads', acl, { token }), wanted);
+    t.is(await status('PUT', '/b', { ...acl, 'x-amz-copy-source': `${bucket}/plain` }, { token }), wanted);
+  }
+  t.is((await post(bucket, { key: 'b', acl: 'private' })).status, 204);
+  t.is(await status('PUT', '/b?acl', acl), 400);
+});
+
 test('a condition sees the lock that an upload or a change sets', async (t) => {
   const { rules, status } = await open(t);
   const retention = { body: xmlOf('Retention(Mode=GOVERNANCE RetainUntilDate=2026-12-05T12:00:00Z)') };

@@ -28,7 +28,7 @@ const way = (operation, action, line, more = {}) => {
 };
 
 /** Operation, action and request. */
-const plain = `
+export const plain = `
   HeadBucket                         ListBucket                       HEAD /$B
   GetBucketLocation                  GetBucketLocation                GET /$B?location
   ListObjects                        ListBucket                       GET /$B
