@@ -11,7 +11,7 @@ import type { Members } from '../membership/port.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import { checkAccess, isOwner, isStranger, refusalOf, type Target, type Use } from './access/access.ts';
 import { type Caller, defaultDomain } from './access/access-list.ts';
-import { accountLevel } from './access/account-list.ts';
+import { accountLevel, withoutPublic } from './access/account-list.ts';
 import { judgeObject } from './access/judged-object.ts';
 import type { Rates } from './access/rates.ts';
 import { decidePolicy, statementsOf } from './bucket-policy/decide.ts';
@@ -21,6 +21,7 @@ import { isPublic } from './bucket-policy/public-policy.ts';
 import { type Containers, noContainer } from './container/containers.ts';
 import type { Delivery } from './events/deliver.ts';
 import type { KeptListings } from './listing/kept-listings.ts';
+import type { AccountList } from './model/account-levels.ts';
 import type { Asker } from './model/asker.ts';
 import type { Multiparts } from './multiparts.ts';
 import type { ObjectPath } from './name.ts';
@@ -202,9 +203,23 @@ export const isTrusted = async (
   return accountLevel(row.accessList, principal, project, await takesIdsOnly(context, project)) === 'admin';
 };
 
+type Authority = Pick<Context, 'records' | 'runtime' | 'containers' | 'objects' | 'domainOf' | 'standingOf'>;
+
+/** The account's list as it counts for the target: a bucket may ignore its public entries. */
+const accountListFor = async (
+  { records, containers }: Authority,
+  { project, container }: Target,
+  row: ContainerRow | undefined,
+): Promise<AccountList | undefined> => {
+  const list = (await records.accounts.get(project, accountKey))?.accessList;
+  if (!list || container === '') return list;
+  const found = row ?? (await containers.find(project, container));
+  return found?.bucket?.publicAccess?.ignoreAcls ? withoutPublic(list) : list;
+};
+
 /** The account's own list is read only for a caller that has a token but no standing there. */
 const allow = async (
-  context: Pick<Context, 'records' | 'runtime' | 'objects' | 'domainOf' | 'standingOf'>,
+  context: Authority,
   use: Use,
   target: Target,
   caller: Caller,
@@ -223,22 +238,25 @@ const allow = async (
   if (await policyAllows(context, actionFor(use, caller), target, caller, row)) return;
   const { principal } = caller;
   const isForeign = principal !== undefined && isStranger(principal, target.project);
-  const [account, idsOnly] = isForeign
-    ? await Promise.all([
-        context.records.accounts.get(target.project, accountKey),
-        takesIdsOnly(context, target.project),
-      ])
+  const [accountList, idsOnly] = isForeign
+    ? await Promise.all([accountListFor(context, target, row), takesIdsOnly(context, target.project)])
     : [undefined, false];
-  checkAccess(use, target, { ...caller, idsOnly }, row, account?.accessList);
+  checkAccess(use, target, { ...caller, idsOnly }, row, accountList);
 };
 
 /** Nothing can refuse this caller anything in that container. */
 export const isUnrestricted = (caller: Caller, project: string, row: ContainerRow | undefined): boolean =>
   !isUnderPolicy(caller, row) && isOwner(caller.principal, project);
 
+/** What it takes to give an object an expiry. */
+export const expiryActions = (row: ContainerRow | undefined): readonly string[] =>
+  row?.versions ? ['s3:DeleteObject', 's3:DeleteObjectVersion'] : ['s3:DeleteObject'];
+
+const archiving: readonly string[] = ['s3:PutObject', 's3:DeleteObject'];
+
 /** `authorize` without a turn, for each further thing that a request does. Throws FORBIDDEN, NOT_AUTHENTICATED. */
 export const checkAllowed = async (
-  context: Pick<Context, 'records' | 'runtime' | 'objects' | 'domainOf' | 'standingOf'>,
+  context: Authority,
   use: Use,
   target: Target,
   caller: Caller,
@@ -246,14 +264,17 @@ export const checkAllowed = async (
 ): Promise<void> => {
   if (isUnrestricted(caller, target.project, row)) return;
   await allow(context, use, target, caller, row);
-  if (!caller.expires || use !== 'writeObject' || !isUnderPolicy(caller, row)) return;
-  for (const action of ['s3:DeleteObject', ...(row?.versions ? ['s3:DeleteObjectVersion'] : [])])
+  if (use !== 'writeObject' || !isUnderPolicy(caller, row)) return;
+  // The old object is copied to the archive, where this bucket's policy does not hold.
+  if (row?.archive && archiving.includes(actionFor(use, caller)))
+    await checkNotDenied(context, 's3:GetObject', target, caller, row);
+  for (const action of caller.expires ? expiryActions(row) : [])
     await allow(context, use, target, { ...caller, action }, row);
 };
 
 /** Returns once the caller may, and at its turn where the operator bounds how often. Throws FORBIDDEN, NOT_AUTHENTICATED, RATE_LIMITED. */
 export const authorize = async (
-  context: Pick<Context, 'records' | 'runtime' | 'objects' | 'rates' | 'domainOf' | 'standingOf'>,
+  context: Authority & Pick<Context, 'rates'>,
   use: Use,
   target: Target,
   caller: Caller,

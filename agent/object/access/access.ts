@@ -62,6 +62,7 @@ const granted = (
   caller: Caller,
   project: string,
 ): boolean => {
+  if (bucket?.ownership === 'BucketOwnerEnforced') return false;
   const isOpen = bucket?.publicAccess?.ignoreAcls !== true;
   const given = (permission: Permission): boolean =>
     grantsAllow(bucket?.grants, permission, caller.principal, bucket);

@@ -6,7 +6,7 @@ import { ShoalError } from '../../../proto/error.ts';
 import type { Principal } from '../../http/port.ts';
 import { accountListBytesMax } from '../limits.ts';
 import { type AccountLevel, type AccountList, accountLevels } from '../model/account-levels.ts';
-import { principalAllowed } from './access-list.ts';
+import { isPublicEntry, principalAllowed } from './access-list.ts';
 
 const isLevel = (name: string): name is AccountLevel => accountLevels.some((level) => level === name);
 const isNames = (value: unknown): value is string[] =>
@@ -34,6 +34,11 @@ export const parseAccountList = (text: string): AccountList | undefined => {
   }
   return Object.keys(list).length === 0 ? undefined : list;
 };
+
+export const withoutPublic = (list: AccountList): AccountList =>
+  Object.fromEntries(
+    accountLevels.map((level) => [level, list[level]?.filter((name) => !isPublicEntry(name)) ?? []]),
+  );
 
 /** The highest level that the list gives. */
 export const accountLevel = (

@@ -92,7 +92,7 @@ const deleteKey = async (
       return await context.objects.deleteVersion(place, versionId, { promotes: true, bypasses });
     if (versions || archive?.mode === 'history') await requireMarkerRoom(context, place);
     if (versions) return { versionId: await context.objects.hide(place), isMarker: true };
-    if (archive) await deleteArchived(context, place, archive, signal);
+    if (archive) await deleteArchived(context, place, archive, { caller, container: bucket.row, signal });
     else await context.objects.delete(place);
   } catch (thrown) {
     if (!hasCode(thrown, 'NOT_FOUND')) throw thrown;

@@ -71,7 +71,8 @@ export const putOwnership = async (context: S3Context, ask: S3Ask): Promise<ApiA
   const ownership = ownerships.find((one) => one === asked);
   if (!ownership) throw s3Error('MalformedXML');
   const isOthers = ({ to }: AclGrant): boolean => !('project' in to && to.project === bucket.project);
-  if (ownership === 'BucketOwnerEnforced' && bucket.row.bucket?.grants?.some(isOthers))
+  const { readList, writeList, bucket: settings } = bucket.row;
+  if (ownership === 'BucketOwnerEnforced' && (readList || writeList || settings?.grants?.some(isOthers)))
     throw s3Error('InvalidBucketAclWithObjectOwnership');
   await changeSettings(context, bucket, () => ({ ownership }));
   record(context, ask, 'container.ownership');

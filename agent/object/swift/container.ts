@@ -101,6 +101,11 @@ const changeOf =
       const text = headerText(headers, `x-container-${name.toLowerCase()}`);
       if (text === undefined) return before;
       const parsed = parseAccessList(`X-Container-${name}`, text);
+      if (old?.bucket?.ownership === 'BucketOwnerEnforced' && parsed !== '')
+        throw new ShoalError(
+          'BAD_REQUEST',
+          `Cannot set X-Container-${name}: the bucket has BucketOwnerEnforced, which disables ACLs`,
+        );
       if (old?.bucket?.publicAccess?.blockAcls && parsed.split(',').some(isPublicEntry))
         throw new ShoalError(
           'FORBIDDEN',

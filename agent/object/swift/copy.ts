@@ -98,6 +98,15 @@ const copyRow = async (
   const nowMs = latestMs(context.runtime.clock);
   const factsOf = (source: ObjectRow): NewFacts =>
     factsOfCopy(request.headers, nowMs, source, to.path.object);
+  // The expiry may be the source's.
+  if (factsOf(row).deleteAtSeconds !== null)
+    await checkAllowed(
+      context,
+      'writeObject',
+      to.path,
+      { ...reader.caller, expires: true },
+      to.target.container,
+    );
   const asManifest = request.query.get('multipart-manifest') === 'get';
   if (asManifest && row.large) {
     const wanted = parseWanted(rawManifest(await manifestOf(reader, row)));
@@ -136,7 +145,7 @@ const copyOnce = async (
   const found = await findObject(reader, from, { versionId, follow });
   const target = await opening;
   if (await isSourceUnmodified(reader, request, found)) return { status: 304 };
-  const condition = await checkPutConditions(context, destinationConditions(request), target.place);
+  const condition = await checkPutConditions(context, request, target, destinationConditions(request));
   const whole = { ...found, versionId: found.isLinked ? undefined : versionId };
   const check = copyCheck(whole, target.place, condition.check);
   const done = await copyRow(context, request, whole, { path: to, target, check, inputs });

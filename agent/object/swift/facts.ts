@@ -91,11 +91,12 @@ export const putFacts = (
   );
 };
 
-/** All but the type is replaced by what the request says, even by nothing. */
-export const factsOfPost = (headers: IncomingHttpHeaders, nowMs: number, old: ObjectRow): NewFacts => ({
-  ...factsOfPut(headers, nowMs),
-  contentType: readContentType(headers) ?? old.contentType,
-});
+/** All but the type and S3's own headers is replaced by what the request says, even by nothing. */
+export const factsOfPost = (headers: IncomingHttpHeaders, nowMs: number, old: ObjectRow): NewFacts => {
+  const facts = factsOfPut(headers, nowMs, old.contentType);
+  const ofS3 = Object.entries(old.kept).filter(([name]) => name.startsWith('x-amz-'));
+  return { ...facts, kept: { ...Object.fromEntries(ofS3), ...facts.kept } };
+};
 
 /** The source's, with the request's on top; `X-Fresh-Metadata: true` leaves the source's own behind. */
 export const factsOfCopy = (

@@ -75,7 +75,7 @@ export const putLarge = async (context: Context, request: Ask): Promise<ApiAnswe
   );
   const wanted = parseWanted(await readText(request));
   const put = async (): Promise<ApiAnswer> => {
-    const condition = await checkPutConditions(context, request, target.place);
+    const condition = await checkPutConditions(context, request, target);
     const row = await storeManifest(context, request, { path, target, facts, ...condition }, wanted);
     record(context, request, 'object.put', path, { bytes: row.large?.bytes, segments: wanted.length });
     return stored(row);

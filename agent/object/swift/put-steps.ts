@@ -2,15 +2,15 @@
 
 import { ShoalError } from '../../../proto/error.ts';
 import type { ApiAnswer } from '../../http/port.ts';
-import type { Context } from '../context.ts';
+import { type Context, checkAllowed } from '../context.ts';
 import { headerText } from '../metadata.ts';
 import type { ObjectRow } from '../object-row.ts';
-import type { Place } from '../place.ts';
 import { checkConditions } from '../read/conditions.ts';
 import { httpDate, httpSeconds } from '../time.ts';
+import type { Target } from '../use-case/store-object.ts';
 import { shownVersionId } from '../version/versions.ts';
 import type { Check } from '../write/object-turn.ts';
-import type { Ask } from './ask.ts';
+import { type Ask, asked } from './ask.ts';
 import { etagOf } from './facts.ts';
 
 /**
@@ -24,23 +24,31 @@ const putCheck = ({ headers }: Pick<Ask, 'headers'>): Check | undefined => {
     throw new ShoalError('BAD_REQUEST', 'If-None-Match only supports *');
   return (row) => {
     const holds = row
-      ? checkConditions(headers, {
-          etag: row.large?.etag ?? row.md5,
-          modifiedSeconds: httpSeconds(row.changedAtMs),
-        }) === 'proceed'
+      ? checkConditions(
+          { 'if-match': match, 'if-none-match': noneMatch },
+          {
+            etag: row.large?.etag ?? row.md5,
+            modifiedSeconds: httpSeconds(row.changedAtMs),
+          },
+        ) === 'proceed'
       : match === undefined;
     if (!holds) throw new ShoalError('PRECONDITION_FAILED', 'A precondition for this request was not met.');
   };
 };
 
-/** Throws PRECONDITION_FAILED before anything is read. */
+/** Throws PRECONDITION_FAILED before anything is read, and FORBIDDEN if that would tell an ETag to a caller who may not read it. */
 export const checkPutConditions = async (
   context: Context,
-  request: Pick<Ask, 'headers'>,
-  place: Place,
+  request: Ask,
+  { place, container }: Target,
+  conditions: Pick<Ask, 'headers'> = request,
 ): Promise<{ readonly check?: Check }> => {
-  const check = putCheck(request);
+  const check = putCheck(conditions);
   if (!check) return {};
+  if ((conditions.headers['if-match'] ?? '*') !== '*') {
+    const { path, caller } = asked(request);
+    await checkAllowed(context, 'readObject', path, caller, container);
+  }
   check(await context.objects.find(place));
   return { check };
 };

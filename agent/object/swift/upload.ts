@@ -4,6 +4,7 @@ import { ShoalError } from '../../../proto/error.ts';
 import type { ApiAnswer } from '../../http/port.ts';
 import { authorize, type Context, checkNotDenied } from '../context.ts';
 import { objectBytesMax } from '../limits.ts';
+import { checkRevival } from '../use-case/check-revival.ts';
 import { withRoom } from '../use-case/room.ts';
 import { openTarget, storeInto } from '../use-case/store-object.ts';
 import { checkVersioned, nullVersion } from '../version/versions.ts';
@@ -47,6 +48,7 @@ export const restoreVersion = async (context: Context, request: Ask): Promise<Ap
   checkVersioned(place, versionId);
   await authorize(context, 'writeContainer', path, caller);
   await checkNotDenied(context, 's3:GetObjectVersion', { ...path, versionId }, caller, container);
+  await checkRevival(context, target, caller, await context.objects.get(place, versionId));
   const row = await withRoom(context, target, 0, async (room) => {
     await room.take();
     return context.objects.restore(place, versionId);
@@ -63,7 +65,7 @@ export const putObject = async (context: Context, request: Ask): Promise<ApiAnsw
   const bytes = announcedBytes(request);
   const md5 = expectedMd5(request);
   const facts = putFacts(context, request, path.object, link?.contentType);
-  const condition = await checkPutConditions(context, request, target.place);
+  const condition = await checkPutConditions(context, request, target);
   const row = await storeInto(context, target, {
     source: request.stream,
     facts,

@@ -10,6 +10,7 @@
 
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import { latestMs } from '../../runtime/deletion.ts';
+import type { Caller } from '../access/access-list.ts';
 import type { Context } from '../context.ts';
 import { placeOf } from '../context.ts';
 import { walkObjects } from '../listing/object-listing.ts';
@@ -20,8 +21,16 @@ import type { Place } from '../place.ts';
 import type { ContainerRow } from '../records.ts';
 import { timestampText } from '../time.ts';
 import { markerType } from '../version/versions.ts';
+import { checkRevival } from './check-revival.ts';
 
 type Archive = NonNullable<ContainerRow['archive']>;
+
+interface Deletion {
+  readonly caller: Caller;
+  /** Of the object, not of its copies. */
+  readonly container: ContainerRow;
+  readonly signal: AbortSignal;
+}
 
 const folderOf = (name: string): string => `${Buffer.byteLength(name).toString(16).padStart(3, '0')}${name}/`;
 
@@ -83,7 +92,12 @@ const deleteToHistory = async (
  * stack: the newest copy comes back in place of what is deleted. A mark says that the object was deleted once: where it
  * still is the copy before the mark comes back, else the object goes and the mark stays what it was.
  */
-const deleteToStack = async (context: Context, place: Place, archive: Archive): Promise<void> => {
+const deleteToStack = async (
+  context: Context,
+  place: Place,
+  archive: Archive,
+  { caller, container }: Deletion,
+): Promise<void> => {
   const { records, runtime } = context;
   const row = await context.containers.find(place.project, archive.container);
   const parts = { records, clock: runtime.clock };
@@ -97,7 +111,9 @@ const deleteToStack = async (context: Context, place: Place, archive: Archive): 
     if (isMark && (mark || (await context.objects.find(place)))) break;
     if (isMark) mark = from;
     else {
-      await context.objects.copy(from, place, unchanged);
+      const judged = await context.objects.get(from);
+      await checkRevival(context, { place, container }, caller, judged);
+      await context.objects.copy(from, place, unchanged, { judged });
       await context.objects.delete(from);
       if (mark) await context.objects.delete(mark);
       return;
@@ -110,8 +126,8 @@ export const deleteArchived = (
   context: Context,
   place: Place,
   archive: Archive,
-  signal: AbortSignal,
+  deletion: Deletion,
 ): Promise<void> =>
   archive.mode === 'stack'
-    ? deleteToStack(context, place, archive)
-    : deleteToHistory(context, place, archive, signal);
+    ? deleteToStack(context, place, archive, deletion)
+    : deleteToHistory(context, place, archive, deletion.signal);

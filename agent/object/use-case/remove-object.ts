@@ -51,7 +51,8 @@ export const removeObject = async (
   if (id === nullVersion) return removeNull(context, place);
   if (id !== undefined) return context.objects.delete(place, id);
   if (place.versions || container.archive?.mode === 'history') await requireMarkerRoom(context, place);
-  if (container.archive) await deleteArchived(context, place, container.archive, signal);
+  if (container.archive)
+    await deleteArchived(context, place, container.archive, { caller, container, signal });
   else if (place.versions === 'enabled') return markDeleted(context, place);
   else await context.objects.delete(place);
   return undefined;

@@ -88,21 +88,36 @@ export const openObjectRemovals = (
 
   /**
    * Removes this upload if it is the current one and its time has come. The deletion is stamped just above the row that was
-   * read, so an upload of another host that lands meanwhile stays.
+   * read, so an upload of another host that lands meanwhile stays. Where versioning is on a marker takes its place and the version stays.
    */
   expire: (place: Place, upload: Uuid): Promise<boolean> =>
     run(place, async () => {
-      const nothing = async (): Promise<[]> => [];
       const judge = async ({ row }: { readonly row: ObjectRow | undefined }): Promise<undefined> => {
         if (row?.upload !== upload || !isExpired(row, agreedMs(runtime.clock) ?? 0))
           throw noObject(place.name);
       };
-      const done = await replace(place, judge, nothing).catch((thrown: unknown) => {
+      const done = await replace(
+        place,
+        judge,
+        async ({ before, mark }) => (mark ? versionsOf(place, [before.row, mark.marker]) : []),
+        async ({ row }) => {
+          if (place.versions !== 'enabled') return undefined;
+          return {
+            marker: await inOrder(place, markerOf(newUuid(), latestMs(runtime.clock)), row),
+            keeps: true,
+          };
+        },
+      ).catch((thrown: unknown) => {
         if (!hasCode(thrown, 'NOT_FOUND')) throw thrown;
       });
       if (!done) return false;
       await giveUp(place, place, done.before);
-      await tell(place, { name: removalName(place, false), row: done.before.row }, done.stamp);
+      const marker = done.mark?.marker;
+      await tell(
+        place,
+        { name: removalName(place, marker !== undefined), row: marker ?? done.before.row },
+        done.stamp,
+      );
       return true;
     }),
 

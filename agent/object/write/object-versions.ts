@@ -66,7 +66,7 @@ export const openObjectVersions = (
   turns: ObjectTurns,
 ) => {
   const { run, look, replace, replaceVersion, tell, inOrder, versionsOf } = turns;
-  const { giveUp, release, dropPosts, dropNull } = turns;
+  const { giveUp, release, dropPosts, dropNull, expireLater } = turns;
   const { objects, posts, versions } = records;
   const locks = openLocks({ records, clock: runtime.clock });
 
@@ -86,6 +86,9 @@ export const openObjectVersions = (
   const newestOf = async ({ id, name }: Place): Promise<ObjectRow | undefined> =>
     (await versions.range(id, { prefix: `${name}\0`, limit: 1 })).entries[0]?.row;
 
+  const posted = async ({ id, name }: Place, row: ObjectRow): Promise<ObjectRow> =>
+    withPost(row, await posts.get(id, postKey(name, row.upload)));
+
   /** Markers too. */
   const lookUp = async (place: Place, versionId: string): Promise<ObjectRow | undefined> => {
     const current = versionId === nullVersion ? await findCurrent(place) : undefined;
@@ -94,7 +97,7 @@ export const openObjectVersions = (
       versionId === nullVersion
         ? (await findNullVersion(records, place.id, place.name))?.row
         : await versions.get(place.id, versionKey(place.name, versionId));
-    return row && withPost(row, await posts.get(place.id, postKey(place.name, row.upload)));
+    return row && posted(place, row);
   };
 
   const nothing = async (): Promise<[]> => [];
@@ -109,6 +112,8 @@ export const openObjectVersions = (
   /** The object shows the newest of its versions, or nothing where that is a deletion. */
   const promote = async (place: Place): Promise<void> => {
     const [now, shown] = await Promise.all([objects.get(place.id, place.name), shownNext(place)]);
+    // The note of its expiry is gone if that came due while it was not current.
+    if (shown) await expireLater(place, place.isUnposted ? shown : await posted(place, shown));
     if ((now && now.versionId === undefined) || now?.upload === shown?.upload) return;
     // Read anew where it is decided: its bytes may have moved.
     await replace(place, async ({ row }) => (row?.upload === now?.upload ? shownNext(place) : row), nothing);
@@ -251,6 +256,7 @@ export const openObjectVersions = (
         } = await replace({ ...place, isGuarded: true }, find, async ({ before: { row: old } }) =>
           place.versions === 'enabled' ? versionsOf(place, [old]) : [],
         );
+        await expireLater(place, row);
         await giveUp(place, place, before);
         await tell(place, { name: 'ObjectCreated:Copy', row }, stamp);
         return row;

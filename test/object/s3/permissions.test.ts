@@ -3,6 +3,7 @@ import { hash } from 'node:crypto';
 import test from 'ava';
 import { operations } from '../../../agent/object/s3/operations.ts';
 import { xmlOf } from '../outline.ts';
+import { archiveOf } from '../swift/trial.ts';
 import { openRig } from './permissions/rig.ts';
 import { extras, plain, swiftWays, ways } from './permissions/ways.ts';
 import { text } from './serve.ts';
@@ -65,7 +66,11 @@ const isDone = ({ shows }, { status, headers, text }) =>
 const tryBoth = async (t, rig, way, label, attempt) => {
   const names = await rig.fresh(way);
   const request = filled(way, names);
-  if (request.first) await rig.swift(request.first.method, request.first.path, request.first.headers);
+  for (const step of [request.first ?? []].flat()) {
+    const { status, headers } = await rig.send(step);
+    t.true(status < 300, `${label} cannot be prepared: ${status}`);
+    request.path = request.path.replace('$F', headers.get('x-amz-version-id'));
+  }
   const changes = () =>
     rig.journal.events.filter(({ action }) => !/^(container\.policy|s3\.|sts\.)/.test(action)).length;
   const before = changes();
@@ -238,9 +243,11 @@ test('no form sets what its signer is denied, or what the public is not allowed'
 
 test('no way through Swift evades a denial, also one with a condition', async (t) => {
   const rig = await openRig(t);
+  const archive = await archiveOf({ body: 'plain', pax: {} });
   const senders = {
-    token: ({ method, path, headers, body }) => rig.swift(method, path, headers, body),
-    tempUrl: ({ method, path }) => rig.tempUrl(method, path),
+    token: rig.send,
+    tar: ({ method, path, headers }) => rig.swift(method, path, headers, archive),
+    tempUrl: ({ method, path, headers }) => rig.tempUrl(method, path, undefined, headers),
     prefixUrl: ({ method, path }) => rig.tempUrl(method, path, ''),
     form: ({ path, headers }) => rig.swiftForm(path, headers),
   };

@@ -43,7 +43,7 @@ const parse = (line) => {
 };
 
 /** It has one file, which the line's body names. */
-const archiveOf = ({ body, pax }) => {
+export const archiveOf = ({ body, pax }) => {
   const archive = pack();
   const attributes = Object.entries(pax).map(([name, value]) => [`SCHILY.xattr.${name}`, value]);
   archive.entry({ name: body.replace('tar:', ''), pax: Object.fromEntries(attributes) }, 'packed');

@@ -98,10 +98,12 @@ export const openRig = async (t, parts = {}) => {
 
   const swift = (method, path, headers = {}, body = '') =>
     exchange(served.swift + path, method, { 'x-auth-token': 'member:p1', ...headers }, body);
+  const send = ({ isS3, method, path, headers, body }) =>
+    isS3 ? call(method, path, { headers, body }) : swift(method, path, headers, body);
   const expires = noonMs / 1000 + 600;
   const swiftSignature = (...lines) => createHmac('sha256', 'k').update(lines.join('\n')).digest('hex');
   /** With `prefix`, for all names that begin so. */
-  const tempUrl = (method, path, prefix = undefined) => {
+  const tempUrl = (method, path, prefix = undefined, headers = {}) => {
     const signature = swiftSignature(
       method,
       expires,
@@ -111,6 +113,7 @@ export const openRig = async (t, parts = {}) => {
     return exchange(
       `${served.swift}${path}?temp_url_sig=${signature}&temp_url_expires=${expires}${more}`,
       method,
+      headers,
     );
   };
   const swiftForm = (path, more = {}) => {
@@ -153,5 +156,5 @@ export const openRig = async (t, parts = {}) => {
     const answer = await call('PUT', `/${bucket}?policy`, { body: JSON.stringify({ Statement }) });
     t.is(answer.status, 204, answer.text);
   };
-  return { ...served, clock, signed, assume, post, swift, tempUrl, swiftForm, fresh, policy };
+  return { ...served, clock, signed, assume, post, swift, send, tempUrl, swiftForm, fresh, policy };
 };

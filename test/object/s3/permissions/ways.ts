@@ -213,7 +213,65 @@ const swift = (action, line, headers = {}, more = {}) => ({
 });
 const manifest = '[{"path":"/$B/plain"}]';
 
-/** `first` is done before the policy is set. `by` names another way in than a token. */
+const expiring = { 'x-delete-after': '99' };
+const putS3 = (headers) => ({ ...swift('', 'PUT /$B/old', headers), isS3: true });
+const putSource = (headers = {}) => swift('', 'PUT /open/source', { ...expiring, ...headers });
+const putManifest = swift('', 'PUT /open/source?multipart-manifest=put', expiring, { body: manifest });
+const copySource = (action, query, first, headers = {}) =>
+  swift(action, `COPY /open/source${query}`, { destination: '$B/plain', ...headers }, { first });
+
+/** Each way in which an object gets an expiry: from the request, or from another object. */
+const ofExpiries = ['DeleteObject', 'DeleteObjectVersion'].flatMap((action) => [
+  swift(action, 'POST /$B/plain', { 'x-delete-after': '1' }),
+  swift(action, 'PUT /$B/plain', { 'x-delete-at': '1900000000' }),
+  swift(action, 'PUT /$B/plain', expiring, { by: 'tempUrl' }),
+  swift(action, 'PUT /$B/plain', { ...expiring, 'x-symlink-target': 'open/plain' }),
+  swift(action, 'PUT /$B/plain', { ...expiring, 'x-object-manifest': 'open/p' }),
+  swift(action, 'PUT /$B/new?multipart-manifest=put', expiring, { body: manifest }),
+  swift(action, 'PUT /$B?extract-archive=tar', expiring, { by: 'tar' }),
+  swift(action, 'POST /$B', { x_delete_after: '1' }, { by: 'form' }),
+  swift(action, 'PUT /$B/plain', { ...expiring, 'x-copy-from': 'open/plain' }),
+  swift(action, 'PUT /$B/plain', { 'x-copy-from': 'open/source' }, { first: [putSource()] }),
+  copySource(action, '', [swift('', 'PUT /open/source'), swift('', 'POST /open/source', expiring)]),
+  copySource(action, '', [putManifest], { range: 'bytes=0-1' }),
+  copySource(action, '', [putSource({ 'x-object-manifest': 'open/p' })]),
+  copySource(action, '?symlink=get', [putSource({ 'x-symlink-target': 'open/plain' })]),
+  copySource(action, '?multipart-manifest=get', [putManifest], { destination: '$B/new' }),
+  swift(
+    action,
+    'PUT /$B/plain?version-id=$P',
+    {},
+    {
+      first: [swift('', 'POST /$B/plain', expiring), swift('', 'PUT /$B/plain')],
+    },
+  ),
+]);
+
+const archiveIn = (header) => swift('', 'POST /$B', { [header]: 'open' });
+
+/** An old object comes back with its ACL and tags: as a version, or from an archive when the new one is deleted. */
+const ofRevivals = extras.slice(0, -2).flatMap(({ action, headers }) => [
+  swift(action, 'PUT /$B/old?version-id=$F', {}, { first: [putS3(headers), putS3({})] }),
+  ...[swift(action, 'DELETE /$B/old'), swift(action, 'DELETE /$B/old', {}, { isS3: true })].map((one) => ({
+    ...one,
+    isEmpty: true,
+    first: [putS3(headers), archiveIn('x-versions-location'), putS3({})],
+  })),
+]);
+
+/** These copy the object to another container, where it could be read. */
+const ofArchives = ['x-versions-location', 'x-history-location'].flatMap((header) =>
+  [
+    swift('GetObject', 'PUT /$B/old'),
+    swift('GetObject', 'PUT /$B/old', { 'x-copy-from': 'open/plain' }),
+    swift('GetObject', 'DELETE /$B/old'),
+    swift('GetObject', 'POST ?bulk-delete', {}, { body: '/$B/old' }),
+    swift('GetObject', 'PUT /$B/old', {}, { isS3: true }),
+    swift('GetObject', 'DELETE /$B/old', {}, { isS3: true }),
+  ].map((one) => ({ ...one, isEmpty: true, first: [putS3({}), archiveIn(header)] })),
+);
+
+/** `first` is done before the policy is set, and `$F` is the version that its first request made. `by` names another way in than a token. */
 export const swiftWays = [
   swift('GetObject', 'GET /$B/a'),
   swift('GetObject', 'HEAD /$B/a'),
@@ -247,11 +305,11 @@ export const swiftWays = [
   swift('PutObject', 'PUT /$B/new?multipart-manifest=put', {}, { body: manifest }),
   swift('PutObject', 'PUT /$B/new', { 'x-symlink-target': 'open/plain' }),
   swift('PutObject', 'PUT /$B/plain?version-id=$P'),
-  ...['DeleteObject', 'DeleteObjectVersion'].flatMap((action) => [
-    swift(action, 'POST /$B/plain', { 'x-delete-after': '1' }),
-    swift(action, 'PUT /$B/plain', { 'x-delete-at': '1900000000' }),
-    swift(action, 'POST /$B', { x_delete_after: '1' }, { by: 'form' }),
-  ]),
+  ...ofExpiries,
+  ...ofRevivals,
+  ...ofArchives,
+  swift('GetObject', 'PUT /$B/plain', matching),
+  swift('GetObject', 'PUT /$B/a?multipart-manifest=put', matching, { body: '[{"path":"/open/plain"}]' }),
   swift('DeleteObject', 'DELETE /$B/plain'),
   swift('DeleteObject', 'DELETE /$B/plain', {}, { by: 'tempUrl' }),
   swift('DeleteObject', 'POST ?bulk-delete', {}, { body: '/$B/plain' }),
