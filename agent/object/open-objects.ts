@@ -99,6 +99,9 @@ export const openObjects = (
   const containers = openContainers({ records, clock }, async (row) => {
     const { done } = await walkObjects({ records: watching, clock }, row, {}).next();
     if (done !== true || row.versions === undefined) return done !== true;
+    // An expired object is about to become a version, and may be locked.
+    if (row.versions === 'enabled' && (await records.objects.range(row.id, { limit: 1 })).entries.length > 0)
+      return true;
     return (await records.versions.range(row.id, { limit: 1 })).entries.length > 0;
   });
   const seals = openSeals(sealSecret, runtime.chance, () => settings.encryptAtRest ?? false);

@@ -133,9 +133,10 @@ test('with versioning an expiry leaves a delete marker, and the locked version s
   await call('PUT', '/open?object-lock', {
     body: xmlOf('ObjectLockConfiguration(ObjectLockEnabled=Enabled)'),
   });
-  const id = (await call('PUT', '/open/a', { body: 'hello' })).headers.get('x-amz-version-id');
-  for (const [key, version] of Object.entries({ a: id, plain: 'null' })) {
+  for (const key of ['plain', 'new']) {
     const path = `/open/${key}`;
+    if (key === 'new') await call('PUT', path, { body: 'hello' });
+    const version = (await call('HEAD', path)).headers.get('x-amz-version-id');
     const expire = async () => {
       t.is(await removeExpired(objects, new AbortController().signal), 1);
       const { xml } = await call('GET', `/open?versions&prefix=${key}`);
@@ -147,6 +148,7 @@ test('with versioning an expiry leaves a delete marker, and the locked version s
     t.is((await call('PUT', `${path}?legal-hold`, { body: xmlOf('LegalHold(Status=ON)') })).status, 200);
     await swift('POST', path, { 'x-delete-after': '1' });
     clock.nowMs += 5000;
+    t.is((await call('DELETE', '/open')).code, 'BucketNotEmpty');
     await call('DELETE', `${path}?versionId=${await expire()}`);
     await expire();
     if (version === 'null') continue;
