@@ -269,6 +269,22 @@ test('versions: a container’s list lets nobody in to what was overwritten', as
   t.is((await call('GET', old, { token: 'reader:p1' })).status, 200);
 });
 
+test('versions: a container’s list opens the version null only while it is current', async (t) => {
+  const served = await serveObjects(t);
+  const { call } = served;
+  await call('PUT', '/c', { headers: { 'X-Container-Read': 'p2:*', 'X-Container-Write': 'p2:*' } });
+  await call('PUT', '/c/o', { body: 'old' });
+  await keeping(served);
+  const status = async (method, token = 'member:p2') =>
+    (await call(method, '/c/o?version-id=null', { token })).status;
+  t.is(await status('GET'), 200);
+  await call('PUT', '/c/o', { body: 'new' });
+  t.deepEqual(
+    [await status('GET'), await status('DELETE'), await status('GET', 'reader:p1')],
+    [403, 403, 200],
+  );
+});
+
 test('versions: a large object goes with the segments of its version', async (t) => {
   const served = await serveObjects(t);
   const { call } = served;

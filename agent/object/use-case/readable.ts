@@ -6,7 +6,7 @@
  *   static    a list of segments with sizes and ETags; a segment that changed since is refused, not sent
  */
 import { createHash } from 'node:crypto';
-import { asShoalError, hasCode, ShoalError } from '../../../proto/error.ts';
+import { asShoalError, hasCode, ShoalError, unlessMissing } from '../../../proto/error.ts';
 import type { Caller } from '../access/access-list.ts';
 import { judgedObject } from '../access/judged-object.ts';
 import { authorize, type Context, isUnderPolicy, openPlace } from '../context.ts';
@@ -92,6 +92,21 @@ const lookUp = async (
   return lookUpVersion({ context, caller }, path, versionId);
 };
 
+/** Any version but a `null` one that is the current object. */
+export const isOwnersVersion = async (
+  { objects }: Context,
+  place: Place,
+  versionId: string,
+): Promise<boolean> => {
+  if (versionId !== nullVersion) return true;
+  if (!place.versions) return false;
+  const [version, current] = await Promise.all([
+    objects.get(place, versionId).catch(unlessMissing),
+    objects.find(place),
+  ]);
+  return version !== undefined && version.upload !== current?.upload;
+};
+
 /** A container's list lets nobody in to what was overwritten or deleted: that is the account's alone, as in Swift. */
 const lookUpVersion = async (
   { context, caller }: Pick<Reader, 'context' | 'caller'>,
@@ -104,7 +119,7 @@ const lookUpVersion = async (
     { ...path, versionId },
     { ...caller, action: 's3:GetObjectVersion' },
   );
-  if (versionId !== nullVersion) await authorize(context, 'readAccount', path, caller);
+  if (await isOwnersVersion(context, place, versionId)) await authorize(context, 'readAccount', path, caller);
   checkVersioned(place, versionId);
   const marker = await context.objects.findMarker(place, versionId);
   if (marker)

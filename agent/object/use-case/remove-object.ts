@@ -10,6 +10,7 @@ import type { Place } from '../place.ts';
 import { checkVersioned, nullVersion } from '../version/versions.ts';
 import type { Check } from '../write/object-turn.ts';
 import { deleteArchived } from './archive.ts';
+import { isOwnersVersion } from './readable.ts';
 import { requireMarkerRoom } from './room.ts';
 
 /**
@@ -42,7 +43,8 @@ export const removeObject = async (
   if (versionId === nullVersion) await checkNotDenied(context, 's3:DeleteObject', path, caller, container);
   const id = container.archive && versionId === nullVersion ? undefined : versionId;
   if (id !== undefined) checkVersioned(place, id);
-  if (id !== undefined && id !== nullVersion) await authorize(context, 'writeContainer', path, caller);
+  if (id !== undefined && (await isOwnersVersion(context, place, id)))
+    await authorize(context, 'writeContainer', path, caller);
   if (ifDeleteAt !== undefined) {
     const seen = await context.objects.get(place, id);
     if (seen.deleteAtSeconds !== ifDeleteAt) throw otherTime();
