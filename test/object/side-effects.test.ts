@@ -279,3 +279,16 @@ test('a project that shares a limited account’s quota gets no room, unless it 
   t.like(await shared('p2'), { metadata: { 'quota-bytes': '0' }, quotas: { 'quota-count': '0' } });
   t.like(await shared('p1'), { quotas: { 'quota-count': '5' } });
 });
+
+test("an archived copy of a multipart object does not name the original's parts as its holders", async (t) => {
+  const { call, swift, put, objects } = await open(t);
+  await swift('PUT', '/old');
+  await swift('POST', '/reef', { 'x-history-location': 'old' });
+  const upload = `/reef/a?uploadId=${text((await call('POST', '/reef/a?uploads')).xml, 'UploadId')}`;
+  const etag = (await call('PUT', `${upload}&partNumber=1`, { body })).headers.get('etag');
+  await call('POST', upload, { body: xmlOf(`CompleteMultipartUpload(Part(PartNumber=1 ETag=${etag}))`) });
+  await put('a', { body: 'new' });
+  const { id } = await objects.containers.get('p1', 'old');
+  const [{ row }] = (await objects.records.objects.range(id, { limit: 9 })).entries;
+  t.like(row, { bytes: body.length, parts: undefined, heldBy: undefined });
+});

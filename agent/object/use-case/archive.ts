@@ -16,7 +16,7 @@ import { placeOf } from '../context.ts';
 import { walkObjects } from '../listing/object-listing.ts';
 import type { ObjectPath } from '../name.ts';
 import { checkPath } from '../name.ts';
-import type { ObjectRow } from '../object-row.ts';
+import type { NewFacts, ObjectRow } from '../object-row.ts';
 import type { Place } from '../place.ts';
 import type { ContainerRow } from '../records.ts';
 import { timestampText } from '../time.ts';
@@ -52,7 +52,8 @@ const openArchive = async (
   };
 };
 
-const unchanged = (row: ObjectRow) => row;
+/** The copy holds its chunks under its own name, so it must not name the holders of the original's. */
+const unchanged = ({ parts: _parts, heldBy: _heldBy, ...row }: ObjectRow): NewFacts => row;
 
 /** Before the object is overwritten or deleted. */
 export const archiveObject = async (context: Context, place: Place, archive: Archive): Promise<void> => {
