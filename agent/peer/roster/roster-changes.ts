@@ -57,7 +57,7 @@ export const rosterChanges = ({
       if (!force)
         throw new ShoalError(
           'QUORUM_MISSED',
-          `Cannot remove host ${hostId}: too few of the ${roster.state().voters.length} hosts that vote on the roster answer; ` +
+          `Cannot remove host ${roster.state().members.get(hostId)?.name ?? hostId}: too few of the ${roster.state().voters.length} hosts that vote on the roster answer; ` +
             'start them, or remove lost hosts with --force',
           { cause: thrown },
         );
