@@ -58,6 +58,13 @@ export const handOver = async (turn): Promise<boolean> => {
   ]);
   Object.assign(model.deleted, { server: [], volume: [] });
   for (const doc of [...model.all('server'), ...model.all('volume')]) doc.timeline = any;
+  // See `knownFaults`.
+  if (!turn.checksKnownFaults)
+    model.drop(...model.all('snapshot', ({ volume_id }) => !model.get('volume', volume_id)));
+  // Unfinished uploads are in no backup.
+  for (const object of model.all('object')) object.upload = null;
+  for (const image of model.where('image', 'status', 'uploading'))
+    Object.assign(image, { status: 'queued', size: any });
   // A status that an admin has only set is corrected, and so is that of a backup without its objects or its parent.
   const isDoubtful = model.all('backup').some(({ status, $isFixed }) => status === 'error' || $isFixed);
   for (const doc of model.all('snapshot', ({ status }) => status === 'error'))

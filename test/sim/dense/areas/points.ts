@@ -79,7 +79,7 @@ const copyServer = (turn, server, saved, name) =>
       model.add('server', {
         id,
         name,
-        status: saved.status,
+        status: saved.takenAt ? saved.status : (status) => isIn({ status }, 'ACTIVE SHUTOFF'),
         flavor: saved.flavor,
         locked: false,
         $data: saved.$data,

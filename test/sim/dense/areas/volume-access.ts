@@ -58,7 +58,10 @@ const ofClient = (name, from, shows, value?) =>
 const held = { status: 'in-use', attachments: [like({ server_id: null })] };
 const free = { status: 'available', attachments: [], $attachment: undefined };
 const withAttachment = (change) =>
-  on('volume', (_turn, volume) => volume.$attachment && { ids: [volume.$attachment], ...change(volume) });
+  on('volume', (_turn, volume) => {
+    const plan = volume.$attachment && change(volume);
+    return plan && { ids: [volume.$attachment], ...plan };
+  });
 
 const attachments = {
   ...Object.fromEntries([
