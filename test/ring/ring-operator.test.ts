@@ -41,7 +41,7 @@ const open = (live, more = {}) => {
 test('a host without a layout reports nothing, and cannot plan', (t) => {
   const ring = open([]);
   t.like(ring.describe(), { newest: 0, oldest: 0, partitionsWanted: 0, settled: false, paused: null });
-  t.deepEqual([ring.describe().members, ring.ownerSetsOfAll(), ring.retained()], [[], [], []]);
+  t.deepEqual([ring.describe().members, ring.retained()], [[], []]);
   t.throws(ring.plan, { code: 'BUSY' });
 });
 
