@@ -107,6 +107,7 @@ const copyRow = async (
       { ...reader.caller, expires: true },
       to.target.container,
     );
+  await checkTags(context, request, found, to);
   const asManifest = request.query.get('multipart-manifest') === 'get';
   if (asManifest && row.large) {
     const wanted = parseWanted(rawManifest(await manifestOf(reader, row)));
@@ -123,7 +124,6 @@ const copyRow = async (
   const md5 = isJoined(row) ? undefined : expectedMd5(request);
   if (md5 !== undefined && md5 !== row.md5)
     throw new ShoalError('UNPROCESSABLE', `The MD5 of the source is ${row.md5}, but the ETag says ${md5}`);
-  await checkTags(context, request, found, to);
   const link = row.link && copiedLink(request, row.link, to.path.project);
   return copyInto(context, found, to.target, factsOf, { link, check: to.check });
 };

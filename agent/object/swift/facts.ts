@@ -112,6 +112,7 @@ export const factsOfCopy = (
     kept: { ...(fresh ? {} : source.kept), ...readKept(headers) },
     metadata: { ...base, ...readMetadata('object', headers) },
     deleteAtSeconds: readDeleteAt(headers, nowMs) ?? (fresh ? null : source.deleteAtSeconds),
+    ...(source.tags && { tags: source.tags }),
   };
 };
 

@@ -119,3 +119,27 @@ test('attributes are told when they are asked for', async (t) => {
   t.is(text(parts, 'PartsCount'), '1');
   t.is(text(parts, 'PartNumber'), '4');
 });
+
+test('Swift’s copy takes the tags along, also where it stores the bytes anew', async (t) => {
+  const { call, swift } = await serveS3(t);
+  const send = (method, path, headers) =>
+    fetch(`${swift}${path}`, { method, headers: { 'x-auth-token': 'member:p1', ...headers } });
+  await call('PUT', '/reef');
+  await call('PUT', '/sealed');
+  const rule =
+    '<ApplyServerSideEncryptionByDefault><SSEAlgorithm>AES256</SSEAlgorithm></ApplyServerSideEncryptionByDefault>';
+  const body = `<ServerSideEncryptionConfiguration><Rule>${rule}</Rule></ServerSideEncryptionConfiguration>`;
+  t.is((await call('PUT', '/sealed?encryption', { body })).status, 200);
+  await call('PUT', '/reef/a', { body: 'coral', headers: { 'x-amz-tagging': 'colour=blue' } });
+  const copies = [
+    { destination: '/reef/shared' },
+    { destination: '/reef/fresh', 'x-fresh-metadata': 'true' },
+    { destination: '/sealed/encrypted' },
+    { destination: '/reef/range', range: 'bytes=0-1' },
+  ];
+  for (const headers of copies) {
+    t.is((await send('COPY', '/reef/a', headers)).status, 201);
+    const { xml } = await call('GET', `${headers.destination}?tagging`);
+    t.deepEqual(texts(xml, 'Value'), ['blue'], headers.destination);
+  }
+});

@@ -16,7 +16,6 @@ const knownFaults = {
   contents: '`shoal backup contents` does not mark an incomplete backup',
   snapshots:
     'A backup succeeds without the snapshots that a transfer has left behind, once their volume is deleted',
-  tags: "Swift's COPY does not always copy an object's S3 tags",
   project: "A project's restore succeeds although the backup lacks one of its servers",
 };
 

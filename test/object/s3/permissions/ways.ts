@@ -297,6 +297,7 @@ export const swiftWays = [
   swift('GetObjectTagging', 'COPY /$B/a', { destination: 'open/copy' }),
   swift('GetObjectVersionTagging', 'COPY /$B/a?version-id=$V', { destination: 'open/copy' }),
   swift('PutObjectTagging', 'COPY /$B/a', { destination: '$B/new' }),
+  swift('PutObjectTagging', 'COPY /$B/a', { destination: '$B/new', range: 'bytes=0-0' }),
   swift('PutObject', 'PUT /$B/new'),
   swift('PutObject', 'POST /$B/plain'),
   swift('PutObject', 'PUT /$B/new', {}, { by: 'tempUrl' }),

@@ -3,7 +3,6 @@ import { createHmac } from 'node:crypto';
 import { dayMs } from '../../../../proto/units.ts';
 import { epochMs } from '../../node.ts';
 import { type Area, inApi, newEntries, on } from '../action.ts';
-import { any } from '../compare.ts';
 import { accountOf, currentOf, objectsIn, prefixed, tagsIn } from './buckets.ts';
 import { bucketOf, digest, object } from './object-model.ts';
 
@@ -242,7 +241,7 @@ const swiftActions = {
       doc,
       {
         data: from?.data,
-        tag: from?.tag && (turn.checksKnownFaults ? from.tag : any),
+        tag: from?.tag,
         metadata: { ...from?.metadata, ...entries },
       },
       { ids: swiftIds(source), headers, refused: !from },
