@@ -47,6 +47,7 @@ const fakeCloud = () => {
   const resources = new Map();
   const buckets = new Map<string, Map<string, object>>();
   const captures = new Map();
+  const orphans = [];
   const store = async (user: string) =>
     (await content.write([randomBytes(600)], { user, bytesMax: 600, inlineBytesMax: 0, digests: [] }))
       .content;
@@ -84,6 +85,7 @@ const fakeCloud = () => {
       if (old) await content.release(old.content, old.user);
       return objects.get(name).content.chunks[0].id;
     },
+    orphans,
     parts: {
       sources: {
         async *list() {
@@ -91,6 +93,7 @@ const fakeCloud = () => {
         },
         hasData: async ({ id }) => resources.has(id),
         snapshotsOf: async () => [],
+        orphanedSnapshots: () => orphans,
       },
       captures: {
         async captureServer(id, pointId) {

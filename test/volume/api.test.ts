@@ -1,4 +1,5 @@
 import test from 'ava';
+import { openSources } from '../../agent/backup/run/sources.ts';
 import { dictionaryIn } from '../../agent/volume/api/dictionary-filter.ts';
 import { until } from '../until.ts';
 import { openCluster } from './serve.ts';
@@ -176,7 +177,10 @@ test('transfers: the key moves a volume and its snapshots, within the quota of t
 });
 
 test('transfers: snapshots that stay behind are closed to the receiver', async (t) => {
-  const { create, act, ok } = await openCluster(t);
+  const { create, act, ok, parts } = await openCluster(t);
+  const tables = { ...parts.tables, declared() {} };
+  const sources = openSources({ ...parts, tables, isSealed: async () => false });
+  const orphans = () => Array.fromAsync(sources.orphanedSnapshots(), (each) => each.id);
   const { id } = await create('volume', { size: 1 });
   const snapshot = await create('snapshot', { volume_id: id });
   const { transfer } = await ok('POST', '/volume-transfers', {
@@ -195,7 +199,9 @@ test('transfers: snapshots that stay behind are closed to the receiver', async (
   const { transfer: onward } = await ok('POST', '/volume-transfers', { transfer: { volume_id: id } }, other);
   await ok('POST', `/volume-transfers/${onward.id}/accept`, { accept: { auth_key: onward.auth_key } }, third);
   await ok('GET', `/snapshots/${snapshot.id}`);
+  t.deepEqual(await orphans(), []);
   await ok('DELETE', `/volumes/${id}?cascade=true`, undefined, third);
+  await until('a backup would name the snapshot', async () => `${await orphans()}` === snapshot.id);
   t.like(await create('volume', { snapshot_id: snapshot.id }), { status: 'available' });
 });
 

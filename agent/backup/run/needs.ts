@@ -13,6 +13,7 @@ interface Needs {
   /** The first few. */
   readonly omissions: ReadonlySet<string>;
   add(need: Need): void;
+  omit(what: string): void;
 }
 
 export const collectNeeds = (target: Pick<Target, 'buckets'>, owner: Resource): Needs => {
@@ -23,6 +24,7 @@ export const collectNeeds = (target: Pick<Target, 'buckets'>, owner: Resource): 
   return {
     buckets,
     omissions,
+    omit,
     add({ what, bucket }) {
       if (!bucket) return omit(`${what}, which is kept outside the cluster`);
       const resource: Resource = { ...bucket, kind: 'bucket', id: bucket.name };

@@ -45,7 +45,11 @@ const sendWith = async (parts: TaskParts, attempt: Attempt, sender: Sender, unit
   });
   const needs = collectNeeds(target, resource);
   const send = async (): Promise<UnitResult> => {
-    if (resource.kind === 'records') return sendRows(parts, newSending, resource, hold, needs.add);
+    if (resource.kind === 'records') {
+      for await (const { id, projectId } of parts.sources.orphanedSnapshots(signal))
+        needs.omit(`snapshot ${id} of project ${projectId}, whose volume is gone. Create a volume from it`);
+      return sendRows(parts, newSending, resource, hold, needs.add);
+    }
     const { kind, id, projectId } = resource;
     if (kind === 'bucket') return sendRows(parts, newSending, { kind, projectId, name: id }, hold, needs.add);
     const item = await (kind === 'server'

@@ -8,7 +8,7 @@ import { oldestFirst } from '../../table/transaction/collection.ts';
 import { shards } from '../../table/transaction/keys.ts';
 import { snapshots, volumes } from '../../volume/model/collections.ts';
 import { openStore } from '../../volume/model/store.ts';
-import type { VolumeRecord } from '../../volume/records.ts';
+import type { SnapshotRecord, VolumeRecord } from '../../volume/records.ts';
 import type { SavedSnapshot } from '../items.ts';
 import { askOnce, type IsSealed } from '../records/sealed-rows.ts';
 import type { Resource } from './units.ts';
@@ -19,6 +19,8 @@ export interface Sources {
   hasData(resource: { readonly kind: string; readonly id: string }): Promise<boolean>;
   /** Those that have been taken, oldest first. */
   snapshotsOf(volumeId: string): Promise<SavedSnapshot['record'][]>;
+  /** Those whose volume was transferred without them, and then deleted. A run reaches snapshots only through their volume. */
+  orphanedSnapshots(signal: AbortSignal): AsyncIterable<SnapshotRecord>;
 }
 
 export const openSources = (parts: {
@@ -51,6 +53,16 @@ export const openSources = (parts: {
     async snapshotsOf(volumeId) {
       const found = (await snapshots.find(store.reader(), 'volume', volumeId)).sort(oldestFirst);
       return found.flatMap(({ ref, ...record }) => (ref ? [{ ...record, ref }] : []));
+    },
+    async *orphanedSnapshots(signal) {
+      const isSealed = askOnce(parts.isSealed);
+      for (const shard of shards)
+        for await (const snapshot of store.walk<SnapshotRecord>('snapshot', shard, signal)) {
+          const { id, projectId, volumeId } = snapshot;
+          if ((await isSealed(projectId)) || (await volumes.get(store.reader(), volumeId))) continue;
+          // It may just have been deleted with its volume.
+          if (await snapshots.get(store.reader(), id)) yield snapshot;
+        }
     },
   };
 };

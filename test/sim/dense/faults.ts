@@ -15,7 +15,7 @@ import { eventually } from './observer.ts';
 const knownFaults = {
   contents: '`shoal backup contents` does not mark an incomplete backup',
   snapshots:
-    'A backup succeeds without the snapshots that a transfer has left behind, once their volume is deleted',
+    'A backup names, but does not hold, the snapshots that a transfer has left behind, once their volume is deleted',
   project: "A project's restore succeeds although the backup lacks one of its servers",
 };
 
