@@ -74,15 +74,17 @@ const show = async (run, { id }) => (await run.read(serverPath(id)))?.server;
 const comeToRest = async (run, servers = run.servers) => {
   await run.cloud.sleep(2 * secondMs);
   for (const server of servers) {
+    let shown = null;
     await untilPasses(run, `True status: server ${server.id} does not come to rest`, async () => {
       const record = await recordOf(run, server);
       assert.equal(record?.taskState ?? null, null, `its task is ${record?.taskState}`);
       assert.deepEqual(await readOutcomes(run, server), [], 'actions have not ended');
-      const shown = await show(run, server);
+      shown = await show(run, server);
+      assert.notEqual(shown?.status, 'UNKNOWN', 'its host has yet to report');
       if (shown) await checkMachine(run, shown, record);
       assert.deepEqual((await recordOf(run, server))?.updatedAtMs, record?.updatedAtMs);
     });
-    await checkFacts(run, server, await show(run, server));
+    await checkFacts(run, server, shown);
     await checkImages(run, server);
   }
 };
