@@ -1,7 +1,9 @@
 /** Clients that send overlapping requests to a few servers, and note each answer for `model.ts`. */
+import { hasLocalDisks } from '../../../../agent/compute/record/disks.ts';
 import { refusalOf, rules } from '../../../../agent/compute/record/state-table.ts';
 import { secondMs } from '../../../../proto/units.ts';
 import { check } from '../cloud.ts';
+import { runsOn } from '../guests.ts';
 import { admin, isOk, isRefused } from '../site.ts';
 import { requests, serverPath, weightOf } from './requests.ts';
 
@@ -23,6 +25,9 @@ export const recordOf = (run, { id }) => stored(run, 'server', id);
 export const send = async (run, server, name: string) => {
   const record = await recordOf(run, server);
   if (!record) return undefined;
+  // No lease stops such a guest, so the manual has the admin make sure that it is off.
+  if (name === 'evacuate' && hasLocalDisks(record) && run.cloud.boxes.some((box) => runsOn(box, server.id)))
+    return undefined;
   const { method, path, url = serverPath(server.id) + path, body, ...effects } = requests[name](run, record);
   const request = { name, ...effects, sentAt: ++run.ticks };
   run.cloud.operations++;
