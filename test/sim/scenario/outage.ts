@@ -207,7 +207,15 @@ const run = async (world: World, bug: OutageBug): Promise<Outcome> => {
     await stop(id);
     await call(`releasing ${id}`, () => services.get(node.id).disks.release(id));
   }
+  // A whole zone waits for the operator, who restores its replicas by draining it.
+  const operatorRing = up()[0].program.calls.ring;
+  const held = new Set(operatorRing.describe().heldZones.flatMap(({ hostIds }) => hostIds));
+  const drain = async (isDrained: boolean) => {
+    for (const id of held) await call(`draining ${id}`, () => operatorRing.drain(id, isDrained, 'operator'));
+  };
+  await drain(true);
   await expect(() => missingCopies(up()[0].program.calls.ring, up()));
+  await drain(false);
 
   const ending = up().length > 3 && world.seed % 2 === 0 ? 'third' : random.pick(['return', 'force']);
   world.tell('ending:', ending);
