@@ -3,7 +3,7 @@ import { deleteServer } from '../../../../proto/client/launch.ts';
 import { cloud, compute } from '../api.ts';
 import { currentLocation, href, navigate } from '../router.ts';
 import { hasRole } from '../session.ts';
-import { type Action, destructive, forEach } from '../ui/action.ts';
+import { type Action, destructive, forEach, grouped } from '../ui/action.ts';
 import { nameOf, plural } from '../ui/format.ts';
 import * as forms from './action-forms.ts';
 import { act, isIn, isOwn, isRunning, type Server } from './server.ts';
@@ -130,52 +130,71 @@ export const otherActions = (server: Server): Action[] => {
       navigate(href(isOwn(server) ? 'servers' : 'all-servers'));
   };
   const mayReset = isIn(server, 'ACTIVE', 'SHUTOFF', 'PAUSED', 'SUSPENDED', 'ERROR', 'REBOOT', 'HARD_REBOOT');
-  return [
-    { label: 'Edit', when: isUnlocked(server) && !isIn(server, 'BUILD'), run: () => forms.openEdit(server) },
-    snapshotAction(server),
-    saveImageAction(server),
-    {
-      label: 'Clone',
-      when: isReady(server, 'ACTIVE', 'SHUTOFF', 'PAUSED', 'SUSPENDED'),
-      run: () => forms.openClone(server),
-    },
-    { label: 'Resize', when: isReady(server, 'ACTIVE', 'SHUTOFF'), run: () => forms.openResize(server) },
-    simple(server, 'Pause', 'pause', 'ACTIVE'),
-    simple(server, 'Suspend', 'suspend', 'ACTIVE'),
-    { label: 'Lock', when: !server.locked, run: () => forms.openLock(server) },
-    { label: 'Unlock', when: !!server.locked, run: () => act(server, 'unlock') },
-    { label: 'Rescue', when: mayRebuild(server), run: () => forms.openRescue(server) },
-    ...operatorActions(server),
-    destructive(
-      'Shelve',
-      name,
-      'It shuts down and gives up its host. Its disks and addresses are kept.',
-      () => act(server, 'shelve'),
+  return grouped({
+    Settings: [
       {
+        label: 'Edit',
+        when: isUnlocked(server) && !isIn(server, 'BUILD'),
+        run: () => forms.openEdit(server),
+      },
+      { label: 'Resize', when: isReady(server, 'ACTIVE', 'SHUTOFF'), run: () => forms.openResize(server) },
+      { label: 'Lock', when: !server.locked, run: () => forms.openLock(server) },
+      { label: 'Unlock', when: !!server.locked, run: () => act(server, 'unlock') },
+    ],
+    Copies: [
+      snapshotAction(server),
+      saveImageAction(server),
+      {
+        label: 'Clone',
         when: isReady(server, 'ACTIVE', 'SHUTOFF', 'PAUSED', 'SUSPENDED'),
+        run: () => forms.openClone(server),
       },
-    ),
-    destructive(
-      'Hard reboot',
-      name,
-      'This cuts its power. Unsaved data is lost.',
-      () => act(server, 'reboot', { type: 'HARD' }),
+    ],
+    Power: [
+      simple(server, 'Pause', 'pause', 'ACTIVE'),
+      simple(server, 'Suspend', 'suspend', 'ACTIVE'),
+      destructive(
+        'Shelve',
+        name,
+        'It shuts down and gives up its host. Its disks and addresses are kept.',
+        () => act(server, 'shelve'),
+        {
+          when: isReady(server, 'ACTIVE', 'SHUTOFF', 'PAUSED', 'SUSPENDED'),
+        },
+      ),
+      destructive(
+        'Hard reboot',
+        name,
+        'This cuts its power. Unsaved data is lost.',
+        () => act(server, 'reboot', { type: 'HARD' }),
+        {
+          when: mayReset && isUnlocked(server),
+        },
+      ),
+    ],
+    Host: operatorActions(server),
+    Repair: [
+      { label: 'Rescue', when: mayRebuild(server), run: () => forms.openRescue(server) },
+      destructive(
+        'Crash',
+        name,
+        'The guest gets a non-maskable interrupt. If it is set up for it, it writes a crash dump.',
+        () => act(server, 'trigger_crash_dump'),
+        {
+          when: isReady(server, 'ACTIVE', 'PAUSED', 'RESCUE', 'VERIFY_RESIZE'),
+        },
+      ),
+    ],
+    Erase: [
       {
-        when: mayReset && isUnlocked(server),
+        label: 'Rebuild',
+        isDestructive: true,
+        when: mayRebuild(server),
+        run: () => forms.openRebuild(server),
       },
-    ),
-    destructive(
-      'Crash',
-      name,
-      'The guest gets a non-maskable interrupt. If it is set up for it, it writes a crash dump.',
-      () => act(server, 'trigger_crash_dump'),
-      {
-        when: isReady(server, 'ACTIVE', 'PAUSED', 'RESCUE', 'VERIFY_RESIZE'),
-      },
-    ),
-    { label: 'Rebuild', isDestructive: true, when: mayRebuild(server), run: () => forms.openRebuild(server) },
-    destructive('Delete', name, deleteEffect, remove, { when: isUnlocked(server) }),
-  ];
+      destructive('Delete', name, deleteEffect, remove, { when: isUnlocked(server) }),
+    ],
+  });
 };
 
 export const rowActions = (server: Server): Action[] => [

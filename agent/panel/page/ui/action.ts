@@ -16,6 +16,8 @@ export interface Action {
   readonly icon?: IconName;
   readonly isPrimary?: boolean;
   readonly isDestructive?: boolean;
+  /** Its heading in a menu. */
+  readonly group?: string;
   run(): unknown;
 }
 
@@ -28,6 +30,10 @@ export const setPageRole = (role: Role): void => {
 
 export const allowed = (actions: readonly Action[]): Action[] =>
   actions.filter(({ role = pageRole, when = true }) => when && hasRole(role));
+
+/** Puts the actions under these headings. */
+export const grouped = (groups: Readonly<Record<string, readonly Action[]>>): Action[] =>
+  Object.entries(groups).flatMap(([group, actions]) => actions.map((action) => ({ ...action, group })));
 
 /** An action that asks first. Its label is the verb of the question. */
 export const destructive = (
@@ -129,13 +135,19 @@ const Menu = ({ label, content, actions }: MenuProps): Children => {
     return html`<button key=${action.label} role="menuitem" tabindex="-1" onClick=${choose}
       class=${action.isDestructive ? 'danger' : undefined}>${action.label}</button>`;
   };
+  const section = ([group, members]: [string | undefined, Action[]]): Children =>
+    group === undefined
+      ? members.map(item)
+      : html`<div key=${group} role="group" aria-label=${group}>
+          <small aria-hidden="true">${group}</small>${members.map(item)}
+        </div>`;
   return html`
     <button ref=${button} class=${content ? undefined : 'plain'} popovertarget=${id} aria-haspopup="menu"
       aria-expanded=${isOpen} aria-label=${label}>${content ? [content, icon('down')] : icon('more')}</button>
     <div ref=${list} id=${id} popover="auto" class="menu" role="menu" aria-label=${label}
       onToggle=${(event: ToggleEvent) => setOpen(event.newState === 'open')}
       onKeyDown=${(event: KeyboardEvent) => (event.key === 'Tab' ? close() : moveFocus(event))}>
-      ${isOpen && actions.map(item)}
+      ${isOpen && [...Map.groupBy(actions, ({ group }) => group)].map(section)}
     </div>`;
 };
 
