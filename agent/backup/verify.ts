@@ -3,6 +3,7 @@ import { asShoalError, hasCode, ShoalError } from '../../proto/error.ts';
 import { newHexId } from '../../proto/ids.ts';
 import type { Verification } from '../../proto/rest/cluster/backup-target.ts';
 import { secondMs } from '../../proto/units.ts';
+import { openLease } from '../flow/lease.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import { startReconciler } from '../runtime/reconciler.ts';
 import type { Archive } from './archive/port.ts';
@@ -57,6 +58,13 @@ export const openVerifier = (parts: {
   const { clock } = runtime;
   const running = new Set<Promise<void>>();
 
+  const leaseOn = (target: Target, id: string) =>
+    openLease<Check>(
+      (next) => checks.change(target.id, (old) => next(old) ?? old),
+      (check) => check?.verification?.id,
+      id,
+    );
+
   /** Fills in `state`. */
   const verify = async (
     target: Target,
@@ -92,15 +100,16 @@ export const openVerifier = (parts: {
   const run = async (target: Target, archive: Archive, first: Verification): Promise<void> => {
     const state = structuredClone(first);
     const replaced = new AbortController();
+    const lease = leaseOn(target, state.id);
     const save = async (): Promise<void> => {
       const verification = { ...structuredClone(state), renewedAtMs: clock.wallMs() };
       const { backupId, damagedObjects, errors, renewedAtMs } = verification;
-      const saved = await checks.change(target.id, (old) => {
-        const check = old.verification?.id === state.id ? { ...old, verification } : old;
+      /** What it has found counts even if it was replaced. */
+      const withResult = (check: Check = {}): Check => {
         if (damagedObjects > 0) return withDamage(check, backupId, errors[0] ?? '', renewedAtMs);
         return verification.state === 'intact' ? withIntact(check, backupId) : check;
-      });
-      if (saved.verification?.id !== state.id)
+      };
+      if (!lease.holds(await lease.change((old) => withResult({ ...old, verification }), withResult)))
         replaced.abort(new ShoalError('GONE', 'The verification was replaced'));
     };
     const renewal = startReconciler(
