@@ -8,10 +8,12 @@
  * decides about it as well.
  */
 import { hash } from 'node:crypto';
+import { mapLimit } from '../base/map-limit.ts';
 import type { Registers, Tables } from '../table/port.ts';
 import { builtInServiceId } from './built-in.ts';
 import { type Collection, openCollection } from './collection.ts';
 import type { Directory } from './directory.ts';
+import { readsMax } from './limits.ts';
 
 export interface Resource {
   readonly serviceId: string;
@@ -40,6 +42,8 @@ export interface UnifiedLimits {
   imageLimitsOf(projectId: string): Promise<Record<string, number>>;
   /** Sets those of a project's image limits to 0 that its payer has. */
   closeImages(projectId: string, payerId: string): Promise<void>;
+  /** Deletes the limits and the registered limits of a service that was deleted. */
+  forgetService(serviceId: string): Promise<void>;
   /** Throws what `next` throws. */
   register(next: (present: Registered) => Registered): Promise<void>;
 }
@@ -102,6 +106,11 @@ export const openUnifiedLimits = ({
       const [present = [], standing] = await Promise.all([rows.get(key, key), services.list()]);
       const ids = new Set(standing.map(({ id }) => id)).add(imageServiceId);
       return present.filter(({ resource }) => ids.has(resource.serviceId));
+    },
+    async forgetService(serviceId) {
+      const isIts = ({ resource }: RegisteredLimitRow): boolean => resource.serviceId === serviceId;
+      await rows.change(key, key, (present) => present?.filter((row) => !isIts(row)));
+      await mapLimit((await limits.list()).filter(isIts), readsMax, ({ id }) => limits.delete(id));
     },
     async register(next) {
       await rows.change(key, key, (present = []) => next(present));

@@ -139,7 +139,20 @@ test('limits: a project sees its own, and they go with it and with their service
   await asAdmin('DELETE', `/v3/projects/${other.body.project?.id}`);
   t.is((await names('limits')).length, 1);
   await asAdmin('DELETE', `/v3/services/${service}`);
-  t.deepEqual(await names(), []);
+  t.deepEqual([await names(), await names('limits')], [[], []]);
+});
+
+test("limits: deleting a service leaves another's, and a region with one cannot be deleted", async (t) => {
+  const { asAdmin, service, register, limit, names } = await open(t);
+  const other = await asAdmin('POST', '/v3/services', { service: { type: 'queue' } });
+  const its = { service_id: other.body.service?.id, resource_name: 'queues' };
+  await asAdmin('PUT', '/v3/regions/north', { region: {} });
+  await register({ resource_name: 'zones', region_id: 'north' }, its);
+  await limit({ region_id: 'north' }, its);
+  t.is((await asAdmin('DELETE', '/v3/regions/north')).status, 403);
+  await asAdmin('DELETE', `/v3/services/${service}`);
+  t.deepEqual([await names(), await names('limits')], [['queues'], ['queues']]);
+  t.is((await asAdmin('DELETE', '/v3/regions/north')).status, 204);
 });
 
 for (const kind of ['project', 'domain'])

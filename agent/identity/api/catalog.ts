@@ -169,6 +169,11 @@ export const serveCatalog = (context: IdentityContext): void => {
         'FORBIDDEN',
         `Unable to delete region ${regionId} because it or its child regions have associated endpoints.`,
       );
+    if ((await store.unified.registered()).some(({ resource }) => resource.regionId === regionId))
+      throw new ShoalError(
+        'FORBIDDEN',
+        `Unable to delete region ${regionId} because it has registered limits.`,
+      );
     await change(request, 'region.delete', regionId, () => store.regions.delete(regionId));
     return {};
   });
@@ -220,6 +225,7 @@ export const serveCatalog = (context: IdentityContext): void => {
       await store.services.delete(serviceId);
       const its = (await store.endpoints.list()).filter((one) => one.serviceId === serviceId);
       await mapLimit(its, readsMax, ({ id }) => removeEndpoint(id));
+      await store.unified.forgetService(serviceId);
     });
     return {};
   });

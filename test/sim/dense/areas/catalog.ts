@@ -27,9 +27,15 @@ const kinds = {
     refs: linked,
   }),
   policy: plain('policies'),
-  registeredLimit: plain('registered_limits'),
+  registeredLimit: plain('registered_limits', {
+    refs: { service_id: ['catalogService', 'cascade'], region_id: ['region', 'refuse'] },
+  }),
   limit: plain('limits', {
-    refs: { $registered: ['registeredLimit', 'refuse'], project_id: ['project', 'cascade'] },
+    refs: {
+      service_id: ['catalogService', 'cascade'],
+      $registered: ['registeredLimit', 'refuse'],
+      project_id: ['project', 'cascade'],
+    },
   }),
   mapping: plain(`${federation}/mappings`),
   provider: plain(`${federation}/identity_providers`, {
@@ -118,7 +124,8 @@ const actions = {
   putRegion: creation('region', 'region', withId(described)),
   ...record('Service', 'catalogService', 'service', {
     ...both(labels, ({ name }) => ({ type: name() })),
-    remove: ({ model }, { id }) => model.where('registeredLimit', 'service_id', id).length === 0 && {},
+    // The limits that hold a registered limit go with it.
+    remove: () => ({ refused: false }),
   }),
   ...record(
     'Endpoint',
@@ -149,6 +156,7 @@ const actions = {
   ),
   createRegisteredLimits: inBulk('registeredLimit', 'registered_limits', (turn) => ({
     service_id: turn.pick('catalogService').id,
+    region_id: turn.random.pick([null, ...idsOf(turn.model.all('region', ({ $isFixed }) => !$isFixed))]),
     resource_name: turn.name(),
     default_limit: 5,
   })),
@@ -156,9 +164,10 @@ const actions = {
     change: fields(({ number }) => ({ default_limit: number() })),
   }),
   createLimits: inBulk('limit', 'limits', (turn) => {
-    const { id, service_id, resource_name } = turn.pick('registeredLimit');
+    const { id, service_id, region_id, resource_name } = turn.pick('registeredLimit');
     return {
       service_id,
+      region_id,
       resource_name,
       project_id: turn.pick('project').id,
       resource_limit: 3,
