@@ -1,8 +1,8 @@
 /**
  * The items of a backup's `disks` and `chunks` parts. They are part of the backup format (docs/design/backup-format.md).
  *
- * Each server and each volume has one `disks` part and one `chunks` part, and both name its project and id. So does each
- * bucket with its `rows` and `chunks` parts. The cloud's records have a `rows` and a `chunks` part that name neither.
+ * Each server, volume and lone snapshot has one `disks` part and one `chunks` part, and both name its project and id. So does
+ * each bucket with its `rows` and `chunks` parts. The cloud's records have a `rows` and a `chunks` part that name neither.
  */
 import type { Piece } from '../chunk/port.ts';
 import type { SavedServer } from '../compute/port.ts';
@@ -45,7 +45,12 @@ export interface VolumeItem extends Captured {
   readonly serverId: string | null;
 }
 
-/** A `disks` part has exactly one. */
+/** A snapshot whose volume was transferred without it. That volume, while it exists, has it among its `snapshots` too. */
+export interface SnapshotItem extends SavedSnapshot {
+  readonly kind: 'snapshot';
+}
+
+/** A `disks` part has exactly one of these, or one `SnapshotItem`. */
 export type DisksItem = ServerItem | VolumeItem;
 
 /** A `chunks` part lists every chunk that its owner needs, in no particular order. A chunk may be listed twice. */

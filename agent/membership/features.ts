@@ -184,6 +184,8 @@ export const featureTable = {
     12,
     'The condition keys `aws:PrincipalArn`, `s3:TlsVersion`, `s3:signatureAge`, `s3:ObjectCreationOperation` and `s3:object-lock-*`',
   ],
+  /** An older host would take a snapshot's unit for a volume's, and leave it out. */
+  loneSnapshotBackups: [12, 'Backups hold the snapshots that a transfer has left without their volume'],
 } as const satisfies Record<string, readonly [level: number, title: string]>;
 
 export type Feature = keyof typeof featureTable;

@@ -10,6 +10,7 @@
 import type { IoLimits } from '../disk/io-limits.ts';
 import type { SnapshotRef } from '../disk/port.ts';
 import type { Store } from '../table/transaction/port.ts';
+import type { SnapshotRecord } from './records.ts';
 
 export interface Caller {
   readonly projectId: string;
@@ -220,6 +221,10 @@ export interface VolumeRewinds {
   restoreImage(saved: SavedVolume): Promise<void>;
   /** Resolves when the volume is available. If that fails, it throws and the volume is gone. */
   createCopy(caller: Caller, copy: VolumeCopy, signal?: AbortSignal): Promise<void>;
+  /** Gives the caller's project a snapshot that comes without its volume. Throws for a quota. */
+  createSnapshotCopy(caller: Caller, snapshot: SnapshotRecord & { readonly ref: SnapshotRef }): Promise<void>;
+  /** Its project, or undefined if there is no such snapshot. */
+  ownerOfSnapshot(id: string): Promise<string | undefined>;
 }
 
 export interface Volumes {

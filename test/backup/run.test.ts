@@ -304,14 +304,17 @@ test.serial(
   },
 );
 
-test.serial('a run names the snapshots that it cannot reach through a volume', async (t) => {
-  const rig = await openRig(t);
-  rig.orphans.push({ id: 's1', projectId: 'p1' });
-  t.like(await rig.run(), {
-    status: 'succeeded',
-    notes: ['Not in the backup: snapshot s1 of project p1, whose volume is gone. Create a volume from it'],
-  });
-});
+test.serial(
+  'during an upgrade, a run names the snapshots that it cannot reach through a volume',
+  async (t) => {
+    const rig = await openRig(t);
+    rig.orphans.push({ id: 's1', projectId: 'p1' });
+    t.like(await rig.run(), {
+      status: 'succeeded',
+      notes: ['Not in the backup: snapshot s1 of project p1, whose volume is gone. Upgrade all hosts'],
+    });
+  },
+);
 
 test.serial('a run that hangs can be cancelled, and otherwise ends by itself', async (t) => {
   const rig = await openRig(t);

@@ -1,5 +1,6 @@
 import test from 'ava';
 import { openSources } from '../../agent/backup/run/sources.ts';
+import { fixedFormats } from '../../agent/membership/formats.ts';
 import { dictionaryIn } from '../../agent/volume/api/dictionary-filter.ts';
 import { until } from '../until.ts';
 import { openCluster } from './serve.ts';
@@ -179,10 +180,16 @@ test('transfers: the key moves a volume and its snapshots, within the quota of t
 test('transfers: snapshots that stay behind are closed to the receiver', async (t) => {
   const { create, act, ok, parts } = await openCluster(t);
   const tables = { ...parts.tables, declared() {} };
-  const sources = openSources({ ...parts, tables, isSealed: async () => false });
-  const orphans = () => Array.fromAsync(sources.orphanedSnapshots(), (each) => each.id);
+  const servers = { walk: () => [] };
+  const [upgrading, upgraded] = [11, 12].map((level) =>
+    openSources({ ...parts, tables, servers, formats: fixedFormats(level), isSealed: async () => false }),
+  );
+  const orphans = (sources = upgrading) => Array.fromAsync(sources.orphanedSnapshots(), (each) => each.id);
+  const saved = async (sources) =>
+    (await Array.fromAsync(sources.list())).flatMap(({ kind, id }) => (kind === 'snapshot' ? id : []));
   const { id } = await create('volume', { size: 1 });
   const snapshot = await create('snapshot', { volume_id: id });
+  t.deepEqual(await saved(upgraded), []);
   const { transfer } = await ok('POST', '/volume-transfers', {
     transfer: { volume_id: id, no_snapshots: true },
   });
@@ -202,6 +209,10 @@ test('transfers: snapshots that stay behind are closed to the receiver', async (
   t.deepEqual(await orphans(), []);
   await ok('DELETE', `/volumes/${id}?cascade=true`, undefined, third);
   await until('a backup would name the snapshot', async () => `${await orphans()}` === snapshot.id);
+  t.deepEqual(
+    [await saved(upgrading), await saved(upgraded), await orphans(upgraded)],
+    [[], [snapshot.id], []],
+  );
   t.like(await create('volume', { snapshot_id: snapshot.id }), { status: 'available' });
 });
 

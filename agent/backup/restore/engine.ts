@@ -69,6 +69,7 @@ export const runRestore = async <Result>(
   const {
     server = [],
     volume = [],
+    snapshot = [],
     bucket = [],
   } = Object.groupBy(selectedEntries(entries, selection), ({ kind }) => kind);
   // A single server needs only what its ports refer to.
@@ -82,7 +83,7 @@ export const runRestore = async <Result>(
   const { disksAtOnce, take, end } = await destination.begin({ entries, kinds, readRecords });
   // A server may bring its volumes with it.
   await mapLimit(server, disksAtOnce, take);
-  await mapLimit(volume, disksAtOnce, take);
+  await mapLimit([...volume, ...snapshot], disksAtOnce, take);
   for (const entry of bucket) await take(entry);
   return end();
 };

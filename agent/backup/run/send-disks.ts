@@ -1,11 +1,11 @@
-/** Sends one server or volume: its records, and the chunks that its disks and snapshots need. */
+/** Sends one server, volume or lone snapshot: its records, and the chunks that its disks and snapshots need. */
 import { createHash } from 'node:crypto';
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import { mapLimit } from '../../base/map-limit.ts';
 import type { Piece } from '../../chunk/port.ts';
 import type { PortableDisk } from '../../disk/port.ts';
 import type { PartLabel, PartRef } from '../archive/port.ts';
-import type { ChunksItem, DisksItem, SavedSnapshot, ServerItem, VolumeItem } from '../items.ts';
+import type { ChunksItem, DisksItem, SavedSnapshot, ServerItem, SnapshotItem, VolumeItem } from '../items.ts';
 import { captureServer, captureVolume } from './captures.ts';
 import { type Sending, sendChunks, storedBytes } from './chunk-sender.ts';
 import { batchChunks } from './limits.ts';
@@ -59,8 +59,17 @@ export const volumeItem = async (
   };
 };
 
+export const snapshotItem = async (parts: TaskParts, id: string): Promise<SnapshotItem> => {
+  const record = await parts.sources.snapshot(id);
+  if (!record) throw new ShoalError('NOT_FOUND', `Snapshot ${id} was deleted`);
+  return { kind: 'snapshot', record, disk: await parts.disks.describe(record.ref) };
+};
+
+type Item = DisksItem | SnapshotItem;
+
 /** Each state, with one before it that shares most of its chunks. */
-const statesOf = (item: DisksItem): (readonly [PortableDisk, PortableDisk | undefined])[] => {
+const statesOf = (item: Item): (readonly [PortableDisk, PortableDisk | undefined])[] => {
+  if (item.kind === 'snapshot') return [[item.disk, undefined]];
   if (item.kind === 'server') return item.disks.map(({ disk }) => [disk, undefined]);
   const chain = [...item.snapshots, item.disk].map(({ disk }) => disk);
   return chain.map((disk, index) => [disk, chain[index - 1]]);
@@ -73,7 +82,7 @@ type Label = Omit<PartLabel, 'kind'>;
 const sendData = async (
   parts: TaskParts,
   sending: Sending,
-  item: DisksItem,
+  item: Item,
   label: Label,
 ): Promise<{ readonly part: PartRef; readonly totalBytes: number }> => {
   const list = sending.writer.writePart<ChunksItem>({ ...label, kind: 'chunks' });
@@ -97,10 +106,14 @@ const sendData = async (
 export const sendDisks = async (
   parts: TaskParts,
   sending: Sending,
-  item: DisksItem,
+  item: Item,
   last: UnitResult | undefined,
 ): Promise<UnitResult> => {
-  const { projectId, id: resourceId, name } = item.kind === 'server' ? item.server.record : item.volume;
+  const {
+    projectId,
+    id: resourceId,
+    name,
+  } = item.kind === 'server' ? item.server.record : item.kind === 'volume' ? item.volume : item.record;
   const label = { projectId, resourceId, about: { type: item.kind, name: name ?? '' } };
   const digest = digestOf(statesOf(item).map(([disk]) => disk));
   const same = last?.digest === digest ? last.parts.find(({ kind }) => kind === 'chunks') : undefined;
@@ -109,11 +122,14 @@ export const sendDisks = async (
       ? { part: { ...same, ...label }, totalBytes: last.totalBytes }
       : await sendData(parts, sending, item, label);
   // The instant ties a server to its volumes. Without any, the last backup's record is as good as a new one.
-  const isAlone = item.kind === 'server' ? item.server.volumes.length === 0 : item.serverId === null;
-  const recordDigest = digestOf({ ...item, atMs: isAlone ? 0 : item.atMs });
+  const isTied =
+    item.kind === 'server'
+      ? item.server.volumes.length > 0
+      : item.kind === 'volume' && item.serverId !== null;
+  const recordDigest = digestOf(isTied ? item : { ...item, atMs: 0 });
   const result = { totalBytes, digest, recordDigest };
   if (last && same && last.recordDigest === recordDigest) return { ...result, parts: last.parts };
-  const records = sending.writer.writePart<DisksItem>({ ...label, kind: 'disks' });
+  const records = sending.writer.writePart<Item>({ ...label, kind: 'disks' });
   await atTarget(records.add(item));
   return { parts: [await atTarget(records.end()), part], ...result };
 };

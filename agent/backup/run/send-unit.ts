@@ -6,7 +6,7 @@ import { reliableBaseOf } from './commit-backup.ts';
 import { knownChunks } from './known-chunks.ts';
 import { collectNeeds } from './needs.ts';
 import type { Attempt, TaskParts } from './parts.ts';
-import { sendDisks, serverItem, volumeItem } from './send-disks.ts';
+import { sendDisks, serverItem, snapshotItem, volumeItem } from './send-disks.ts';
 import { sendRows } from './send-rows.ts';
 import { atTarget } from './target-errors.ts';
 import { keyOf, type Unit, type UnitResult } from './units.ts';
@@ -47,11 +47,12 @@ const sendWith = async (parts: TaskParts, attempt: Attempt, sender: Sender, unit
   const send = async (): Promise<UnitResult> => {
     if (resource.kind === 'records') {
       for await (const { id, projectId } of parts.sources.orphanedSnapshots(signal))
-        needs.omit(`snapshot ${id} of project ${projectId}, whose volume is gone. Create a volume from it`);
+        needs.omit(`snapshot ${id} of project ${projectId}, whose volume is gone. Upgrade all hosts`);
       return sendRows(parts, newSending, resource, hold, needs.add);
     }
     const { kind, id, projectId } = resource;
     if (kind === 'bucket') return sendRows(parts, newSending, { kind, projectId, name: id }, hold, needs.add);
+    if (kind === 'snapshot') return sendDisks(parts, newSending(), await snapshotItem(parts, id), last);
     const item = await (kind === 'server'
       ? serverItem(parts, attempt, id)
       : volumeItem(parts, attempt, id, unit.capturedWith));

@@ -1,4 +1,4 @@
-/** The servers and volumes that a run has to take, from Compute and the tables of Block Storage. */
+/** The servers, volumes and lone snapshots that a run has to take, from Compute and the tables of Block Storage. */
 import type { ServerRewinds } from '../../compute/port.ts';
 import type { Formats } from '../../membership/formats.ts';
 import type { Runtime } from '../../runtime/ports.ts';
@@ -19,7 +19,9 @@ export interface Sources {
   hasData(resource: { readonly kind: string; readonly id: string }): Promise<boolean>;
   /** Those that have been taken, oldest first. */
   snapshotsOf(volumeId: string): Promise<SavedSnapshot['record'][]>;
-  /** Those whose volume was transferred without them, and then deleted. A run reaches snapshots only through their volume. */
+  /** Undefined if it is gone. */
+  snapshot(id: string): Promise<SavedSnapshot['record'] | undefined>;
+  /** Those that `list` cannot give during an upgrade, and that no volume brings along. */
   orphanedSnapshots(signal: AbortSignal): AsyncIterable<SnapshotRecord>;
 }
 
@@ -33,6 +35,19 @@ export const openSources = (parts: {
   const tables = reopened(parts.tables);
   const store = openStore({ ...parts, tables }, () => {});
 
+  /** Those that a transfer has left behind, each with its volume unless the new owner has deleted that. */
+  async function* loneSnapshots(
+    signal: AbortSignal,
+  ): AsyncGenerator<[SnapshotRecord, VolumeRecord | undefined], void> {
+    const isSealed = askOnce(parts.isSealed);
+    for (const shard of shards)
+      for await (const snapshot of store.walk<SnapshotRecord>('snapshot', shard, signal)) {
+        if (!snapshot.ref || (await isSealed(snapshot.projectId))) continue;
+        const volume = await volumes.get(store.reader(), snapshot.volumeId);
+        if (volume?.projectId !== snapshot.projectId) yield [snapshot, volume];
+      }
+  }
+
   return {
     async *list(signal) {
       const isSealed = askOnce(parts.isSealed);
@@ -41,8 +56,12 @@ export const openSources = (parts: {
       for (const shard of shards)
         for await (const { projectId, id, name } of store.walk<VolumeRecord>('volume', shard, signal))
           if (!(await isSealed(projectId))) yield { kind: 'volume', projectId, id, name };
+      if (parts.formats.has('loneSnapshotBackups'))
+        for await (const [{ projectId, id, name }] of loneSnapshots(signal))
+          yield { kind: 'snapshot', projectId, id, name };
     },
     async hasData({ kind, id }) {
+      if (kind === 'snapshot') return (await snapshots.get(store.reader(), id)) !== undefined;
       if (kind === 'volume') {
         const volume = await volumes.get(store.reader(), id);
         return Boolean(volume?.diskId) && volume?.state !== 'deleting';
@@ -54,15 +73,15 @@ export const openSources = (parts: {
       const found = (await snapshots.find(store.reader(), 'volume', volumeId)).sort(oldestFirst);
       return found.flatMap(({ ref, ...record }) => (ref ? [{ ...record, ref }] : []));
     },
+    async snapshot(id) {
+      const record = await snapshots.get(store.reader(), id);
+      return record?.ref ? { ...record, ref: record.ref } : undefined;
+    },
     async *orphanedSnapshots(signal) {
-      const isSealed = askOnce(parts.isSealed);
-      for (const shard of shards)
-        for await (const snapshot of store.walk<SnapshotRecord>('snapshot', shard, signal)) {
-          const { id, projectId, volumeId } = snapshot;
-          if ((await isSealed(projectId)) || (await volumes.get(store.reader(), volumeId))) continue;
-          // It may just have been deleted with its volume.
-          if (await snapshots.get(store.reader(), id)) yield snapshot;
-        }
+      if (parts.formats.has('loneSnapshotBackups')) return;
+      // It may just have been deleted with its volume.
+      for await (const [snapshot, volume] of loneSnapshots(signal))
+        if (!volume && (await snapshots.get(store.reader(), snapshot.id))) yield snapshot;
     },
   };
 };

@@ -79,7 +79,7 @@ const unlessGone = async (
   try {
     await work;
   } catch (error) {
-    const mayBeGone = (resource.kind === 'server' || resource.kind === 'volume') && !attempt.signal.aborted;
+    const mayBeGone = resource.kind !== 'records' && resource.kind !== 'bucket' && !attempt.signal.aborted;
     if (!mayBeGone || (await parts.sources.hasData(resource))) throw error;
     await parts.units.finish(attempt, attempt.job.task.key, nothingToSave);
   }

@@ -1,5 +1,5 @@
 /**
- * The units of a run: one register for the cloud's records, and for each server, volume and bucket. They are outside
+ * The units of a run: one register for the cloud's records, and for each server, volume, bucket and lone snapshot. They are outside
  * the run's transactions, because there may be very many. Any attempt's result is valid, so the first one stays.
  */
 import type { Tables } from '../../table/port.ts';
@@ -9,7 +9,7 @@ import type { PartRef } from '../archive/port.ts';
 export type Resource =
   | { readonly kind: 'records' }
   | {
-      readonly kind: 'server' | 'volume' | 'bucket';
+      readonly kind: 'server' | 'volume' | 'bucket' | 'snapshot';
       readonly projectId: string;
       /** A bucket's is its name. */
       readonly id: string;
@@ -45,8 +45,14 @@ export interface Unit {
 
 export const nothingToSave: UnitResult = { parts: [], totalBytes: 0 };
 
-/** Keys sort in the order of the work: servers, volumes, buckets. */
-export const keyPrefixes = { server: 'data/1/', volume: 'data/2/', bucket: 'data/3/', records: 'records' };
+/** Keys sort in the order of the work: servers, volumes, buckets, lone snapshots. */
+export const keyPrefixes = {
+  server: 'data/1/',
+  volume: 'data/2/',
+  bucket: 'data/3/',
+  snapshot: 'data/4/',
+  records: 'records',
+};
 
 export const keyOf = (resource: Resource): string => {
   const prefix = keyPrefixes[resource.kind];

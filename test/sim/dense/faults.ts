@@ -14,8 +14,6 @@ import { eventually } from './observer.ts';
 /** Faults of the product that are known. Their checks run only in a scenario with `checksKnownFaults`. */
 const knownFaults = {
   contents: '`shoal backup contents` does not mark an incomplete backup',
-  snapshots:
-    'A backup names, but does not hold, the snapshots that a transfer has left behind, once their volume is deleted',
   project: "A project's restore succeeds although the backup lacks one of its servers",
 };
 

@@ -58,9 +58,6 @@ export const handOver = async (turn): Promise<boolean> => {
   ]);
   Object.assign(model.deleted, { server: [], volume: [] });
   for (const doc of [...model.all('server'), ...model.all('volume')]) doc.timeline = any;
-  // See `knownFaults`.
-  if (!turn.checksKnownFaults)
-    model.drop(...model.all('snapshot', ({ volume_id }) => !model.get('volume', volume_id)));
   // Unfinished uploads are in no backup.
   for (const object of model.all('object')) object.upload = null;
   for (const image of model.where('image', 'status', 'uploading'))

@@ -22,7 +22,7 @@ export const serveContents = (parts: RestoreParts, http: Api, { lookUp, rethrow 
       const candidates = serverId === null ? listed : await holdingServer(listed, serverId, projectId);
       const source = narrow(candidates, choice.backup)[0]?.source;
       const items = ((await source?.entries(projectId)) ?? []).flatMap(({ kind, id, name, projectId }) =>
-        kind === 'records' ? [] : { kind, id, name, projectId },
+        kind === 'records' || kind === 'snapshot' ? [] : { kind, id, name, projectId },
       );
       // Those that a standby has fetched are at the target too.
       const starts = new Map(candidates.all.map(({ manifest }) => [manifest.id, manifest.startedAtMs]));

@@ -4,10 +4,11 @@ import type { RestoreNote, RestoreReport } from '../../../../proto/restore.ts';
 import type { RestoreDraft } from '../../../flow/restore-draft.ts';
 import { imageTable } from '../../../image/records.ts';
 import { shards } from '../../../table/transaction/keys.ts';
-import type { Manifest, TargetAccess } from '../../archive/port.ts';
+import type { Manifest, StoredChunk, TargetAccess } from '../../archive/port.ts';
 import type { Destination, Receiver, Selected } from '../engine.ts';
 import { damageNotes } from '../source/damage-notes.ts';
 import { damageNote, lossTexts } from '../source/losses.ts';
+import { type Entry, findEntry } from '../source/source.ts';
 import { addPending, retainer } from './adopt-chunks.ts';
 import { each, entriesAtOnce, type ImportParts } from './parts.ts';
 import { type Captured, planRestore, type RestorePlan } from './plan-restore.ts';
@@ -42,6 +43,10 @@ export const planRecords = async (
   await adapt?.(draft);
   return planRestore(draft, captured, keepsStopped);
 };
+
+async function* chunksOf(entries: readonly Entry[]): AsyncGenerator<StoredChunk, void> {
+  for (const entry of entries) yield* entry.chunks();
+}
 
 export const emptyCluster = (work: ImportParts, options: ImportOptions): Destination<Imported> => {
   const { access, leavesNotice, withhold } = options;
@@ -81,11 +86,14 @@ export const emptyCluster = (work: ImportParts, options: ImportOptions): Destina
       disksAtOnce: entriesAtOnce,
       async take(entry) {
         if (entry.kind === 'bucket') return writeBucket(work, entry, survey, draft);
-        for (const { id, current, snapshots } of disksByOwner.get(entry.id) ?? [])
+        for (const { id, current, snapshots, otherOwnerIds = [] } of disksByOwner.get(entry.id) ?? [])
           await work.disks.adopt(id, {
             current,
             snapshots,
-            chunks: entry.chunks(),
+            chunks: chunksOf([
+              entry,
+              ...otherOwnerIds.flatMap((other) => findEntry(entries, 'snapshot', other) ?? []),
+            ]),
             isLent: source.hasChunks,
           });
       },

@@ -8,9 +8,10 @@ import type { RestoreDraft } from '../../../flow/restore-draft.ts';
 import { identityRepairs } from '../../../identity/restore-records.ts';
 import { type ImageContent, imageRepair } from '../../../image/restore-records.ts';
 import { networkRepairs } from '../../../network/restore-records.ts';
+import { oldestFirst } from '../../../table/transaction/collection.ts';
 import { snapshots as snapshotKind } from '../../../volume/model/collections.ts';
 import { volumeIdsIn, volumeRepairs } from '../../../volume/restore-records.ts';
-import type { SavedDisk, VolumeItem } from '../../items.ts';
+import type { SavedDisk, SavedSnapshot, VolumeItem } from '../../items.ts';
 import { bucketListTable } from '../../records/export-rows.ts';
 import { noteLeftOut } from '../../records/left-out.ts';
 import { recordKinds } from '../../records/saved-tables.ts';
@@ -25,6 +26,7 @@ export interface CapturedServer {
 export interface Captured {
   readonly servers: ReadonlyMap<string, CapturedServer>;
   readonly volumes: ReadonlyMap<string, VolumeItem>;
+  readonly loneSnapshots?: readonly SavedSnapshot[];
   hasBucket(projectId: string, name: string): boolean;
 }
 
@@ -32,6 +34,8 @@ export interface PlannedDisk extends Omit<AdoptedDisk, 'chunks'> {
   readonly id: string;
   /** The server or volume whose `chunks` part covers it. */
   readonly ownerId: string;
+  /** The lone snapshots whose `chunks` parts cover the rest. */
+  readonly otherOwnerIds?: readonly string[];
 }
 
 export interface RestorePlan {
@@ -56,6 +60,23 @@ const disksOfVolume = (
     current: id === disk.id ? disk.disk : null,
     snapshots: (byDisk.get(id) ?? []).map((saved) => ({ id: saved.record.ref.snapshotId, disk: saved.disk })),
   }));
+};
+
+/** Adds each to its disk. One disk may have the snapshots of several projects. */
+const withLoneSnapshots = (disks: readonly PlannedDisk[], lone: readonly SavedSnapshot[]): PlannedDisk[] => {
+  const byId = new Map(disks.map((disk) => [disk.id, disk]));
+  for (const { record, disk } of lone.toSorted((a, b) => oldestFirst(a.record, b.record))) {
+    const [id, snapshot] = [record.ref.diskId, { id: record.ref.snapshotId, disk }];
+    const old = byId.get(id);
+    if (!old) byId.set(id, { id, ownerId: record.id, current: null, snapshots: [snapshot] });
+    else if (!old.snapshots.some((each) => each.id === snapshot.id))
+      byId.set(id, {
+        ...old,
+        snapshots: [...old.snapshots, snapshot],
+        otherOwnerIds: [...(old.otherOwnerIds ?? []), record.id],
+      });
+  }
+  return [...byId.values()];
 };
 
 export const planRestore = async (
@@ -89,10 +110,12 @@ export const planRestore = async (
   for (const { id: serverId, disks = [] } of servers)
     for (const disk of disks)
       if (disk.storage === 'volume') attached.set(disk.volumeId, { ...disk, serverId });
+  const { loneSnapshots = [] } = captured;
   const refs = new Map(
-    [...volumes.values()].flatMap(({ snapshots }) =>
-      snapshots.map(({ record }) => [record.id, record.ref] as const),
-    ),
+    [...loneSnapshots, ...volumes.values().flatMap(({ snapshots }) => snapshots)].map(({ record }) => [
+      record.id,
+      record.ref,
+    ]),
   );
   const ofVolumes = volumeRepairs(draft, {
     hasBucket: captured.hasBucket,
@@ -140,7 +163,10 @@ export const planRestore = async (
   return {
     servers,
     volumeCount: volumeIds.size,
-    disks: [...ownDisks, ...[...volumes.values()].flatMap((item) => disksOfVolume(item, keptSnapshots))],
+    disks: withLoneSnapshots(
+      [...ownDisks, ...[...volumes.values()].flatMap((item) => disksOfVolume(item, keptSnapshots))],
+      loneSnapshots.filter(({ record }) => keptSnapshots.has(record.id)),
+    ),
     imageContents,
   };
 };

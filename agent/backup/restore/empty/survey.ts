@@ -4,7 +4,7 @@ import type { RestoreNote } from '../../../../proto/restore.ts';
 import { mapLimit } from '../../../base/map-limit.ts';
 import { firmwareOf } from '../../../compute/port.ts';
 import { damageOf } from '../../archive/damage.ts';
-import type { DisksItem, VolumeItem } from '../../items.ts';
+import type { DisksItem, SnapshotItem, VolumeItem } from '../../items.ts';
 import { entryNote, lossTexts } from '../source/losses.ts';
 import { bucketKey, type ReadBucket, readBucket } from '../source/saved-bucket.ts';
 import { readItem } from '../source/saved-item.ts';
@@ -26,7 +26,7 @@ const readAll = async (items: AsyncIterable<unknown>): Promise<void> => {
   }
 };
 
-const readDisks = async (entry: Entry): Promise<DisksItem> => {
+const readDisks = async (entry: Entry): Promise<DisksItem | SnapshotItem> => {
   const item = await readItem(entry);
   if (entry.lacks) throw new ShoalError('DAMAGED', 'Its list of chunks is lost');
   await readAll(entry.chunks());
@@ -73,9 +73,14 @@ export const surveyEntries = async (
 
   const servers = new Map<string, CapturedServer>();
   const volumes = new Map<string, VolumeItem>();
-  for (const [entry, found] of await readEach(of('server', 'volume'), hasChunks ? readItem : readDisks))
+  const loneSnapshots: SnapshotItem[] = [];
+  for (const [entry, found] of await readEach(
+    of('server', 'volume', 'snapshot'),
+    hasChunks ? readItem : readDisks,
+  ))
     if (found instanceof ShoalError) notes.push(entryNote(entry, lossTexts.disks(found.message)));
     else if (found.kind === 'volume') volumes.set(entry.id, found);
+    else if (found.kind === 'snapshot') loneSnapshots.push(found);
     else
       servers.set(entry.id, {
         record: found.server.record,
@@ -84,5 +89,5 @@ export const surveyEntries = async (
       });
 
   const hasBucket = (projectId: string, id: string): boolean => buckets.has(bucketKey({ projectId, id }));
-  return { records, servers, volumes, buckets, hasBucket, notes };
+  return { records, servers, volumes, loneSnapshots, buckets, hasBucket, notes };
 };

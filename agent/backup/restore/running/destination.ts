@@ -23,7 +23,7 @@ import type { Work } from './parts.ts';
 import { copyKey, itemKey } from './records.ts';
 import { restoreBucket } from './restore-bucket.ts';
 import { restoreServer } from './restore-server.ts';
-import { restoreVolume } from './restore-volume.ts';
+import { restoreSnapshot, restoreVolume } from './restore-volume.ts';
 import { findOwned } from './settle.ts';
 
 /** Reads the selected records, to be copied into the restore's project. */
@@ -100,7 +100,10 @@ export const restoreLacking = (work: Work, network: NetworkRestore): Receiver<vo
       return exists(found.id);
     });
   };
-  return (entry) => (entry.kind === 'server' ? server : entry.kind === 'volume' ? volume : bucket)(entry);
+  return (entry) =>
+    entry.kind === 'snapshot'
+      ? unlessOwned(work, 'snapshot', entry, () => restoreSnapshot(work, entry))
+      : (entry.kind === 'server' ? server : entry.kind === 'volume' ? volume : bucket)(entry);
 };
 
 /** The records name them, but the backup has no data of them. */

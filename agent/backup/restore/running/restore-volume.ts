@@ -1,11 +1,11 @@
-/** One volume with its snapshots. */
+/** One volume with its snapshots, or a snapshot whose volume was transferred without it. */
 
 import { newUuid } from '../../../../proto/ids.ts';
 import { inheritedSerial, type VolumeDisk } from '../../../compute/port.ts';
 import type { SnapshotRef } from '../../../disk/port.ts';
 import type { Outcome } from '../../../flow/restoring.ts';
 import type { Caller } from '../../../volume/port.ts';
-import type { DisksItem, VolumeItem } from '../../items.ts';
+import type { DisksItem, SnapshotItem, VolumeItem } from '../../items.ts';
 import { ageNotes, dataTimeMs } from '../source/losses.ts';
 import { readItem } from '../source/saved-item.ts';
 import type { Entry } from '../source/source.ts';
@@ -75,4 +75,17 @@ export const restoreVolume = (work: Work, entry: Entry, as: string | null): Prom
     await checkVolumes(work, [item]);
     if (item.serverId) building.notes.push('It was attached to a server, and is not attached now.');
     await makeVolume(work, building, building, [entry, item], as ?? item.volume.name);
+  });
+
+export const restoreSnapshot = (work: Work, entry: Entry): Promise<Outcome> =>
+  work.build('snapshot', entry, entry.name, async (building) => {
+    const { id } = building;
+    const { record, disk } = await readItem<SnapshotItem>(entry);
+    const refs = await stageDisks(work, building, entry, [{ states: [{ id, disk }], isKept: true }]);
+    await building.making({ kind: 'snapshot', ids: [id] });
+    await work.parts.volumes.rewinds.createSnapshotCopy(callerOf(work), {
+      ...record,
+      id,
+      ref: refs[id] as SnapshotRef,
+    });
   });

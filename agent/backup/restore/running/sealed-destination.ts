@@ -69,7 +69,7 @@ export const sealedProject = (workOn: (selected: Selected) => Work): Destination
     await restoreTopology(network);
     const restore = restoreLacking(work, network);
     const isWanted = ({ kind, id }: Entry): boolean =>
-      serverIds ? kind === 'server' && serverIds.includes(id) : kind !== 'bucket';
+      serverIds ? kind === 'server' && serverIds.includes(id) : kind === 'server' || kind === 'volume';
     return {
       disksAtOnce: work.source.hasChunks ? clonesAtOnce : 1,
       take: async (entry) => isWanted(entry) && restore(entry),

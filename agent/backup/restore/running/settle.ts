@@ -22,6 +22,8 @@ export const findOwned = async (
     const volume = await volumes.rewinds.find(id);
     return volume?.projectId === projectId ? { id, isComplete: volume.diskId !== '' } : undefined;
   }
+  if (kind === 'snapshot')
+    return (await volumes.rewinds.ownerOfSnapshot(id)) === projectId ? { id, isComplete: true } : undefined;
   const image = await images.find(id);
   return image?.owner === projectId ? { id, isComplete: image.data !== null } : undefined;
 };

@@ -3,16 +3,16 @@ import type { PortableDisk, SnapshotRef } from '../../../disk/port.ts';
 import type { ReadSavedChunk } from '../../../flow/restoring.ts';
 import type { Manifest, OnDamage, Place, StoredChunk } from '../../archive/port.ts';
 
-/** One server, volume or bucket, or the cloud's records. */
+/** One server, volume, lone snapshot or bucket, or the cloud's records. */
 export interface Entry {
-  readonly kind: 'server' | 'volume' | 'bucket' | 'records';
+  readonly kind: 'server' | 'volume' | 'snapshot' | 'bucket' | 'records';
   /** A bucket's is its name. */
   readonly id: string;
   readonly name: string;
   readonly projectId: string;
   /** The half that a damaged list of contents has lost. It reads as empty. */
   readonly lacks: 'items' | 'chunks' | null;
-  /** Its rows, or the one item of a server or volume. */
+  /** Its rows, or the one item of a server, volume or snapshot. */
   read<Item>(onDamage?: OnDamage): AsyncIterable<Item>;
   /** All that it needs, maybe repeated. */
   chunks(onDamage?: OnDamage): AsyncIterable<StoredChunk>;
