@@ -7,6 +7,7 @@ login --device
 
 launch debian-13
 launch debian-13 --cpus 3 --memory 6G --disk 50 --network public
+launch debian-13 --network public --fixed-ip 192.0.2.120
 launch https://example.org/images/appliance.qcow2
 launch debian-12-genericcloud-amd64.qcow2
 launch debian --name web --flavor m1.small -- uptime
@@ -111,6 +112,7 @@ volume backup delete tuesday --wait
 network create blue --subnet 10.1.0.0/24 --router edge
 network create public --default --provider physnet1 --subnet 192.0.2.0/24 --pool 192.0.2.100-192.0.2.199 --gateway 192.0.2.254
 network connect-lan 192.0.2.100-192.0.2.199
+network connect-lan --dhcp lan
 network share public research
 network unshare public research
 network list

@@ -186,6 +186,8 @@ export const featureTable = {
   ],
   /** An older host would take a snapshot's unit for a volume's, and leave it out. */
   loneSnapshotBackups: [12, 'Backups hold the snapshots that a transfer has left without their volume'],
+  /** An older host would give each port an address, and keep the LAN's DHCP server from those that have none. */
+  unmanagedNetworks: [12, 'A LAN whose addresses are left to its own DHCP server'],
 } as const satisfies Record<string, readonly [level: number, title: string]>;
 
 export type Feature = keyof typeof featureTable;

@@ -40,6 +40,8 @@ export interface NetworkRecord extends Resource {
   readonly isDefault: boolean;
   /** The default for new ports. */
   readonly portSecurity: boolean;
+  /** On a physical network: a port that asks for neither gets no address and no port security. */
+  readonly isUnmanaged?: boolean;
   readonly mtu: number;
   readonly segment: Segment;
   /** Oldest first. */

@@ -2,7 +2,8 @@
 
 import { type Command, Option } from 'commander';
 import { catalogueNames } from '../../proto/catalogue.ts';
-import type { Created, Report } from '../../proto/client/launch.ts';
+import { hasUnmanagedPort } from '../../proto/client/lan.ts';
+import { addressesOf, type Created, type Report } from '../../proto/client/launch.ts';
 import { ShoalError } from '../../proto/error.ts';
 import { type LaunchOptions, launch, needsFixedIp } from '../launch/server.ts';
 import { parseChecksum } from '../option-values.ts';
@@ -28,6 +29,7 @@ export const launchCommand = (program: Command): void => {
   ).option('--name <name>', "of the server; if it exists, log in to it (default: the image's name)");
   withSizeOptions(command, 'the smallest that fits the image')
     .option('--network <network>', "name or id (default: one of the project's with a route out)")
+    .option('--fixed-ip <address>', 'its address on that network (default: a free one)')
     .option(
       '--key-name <name>',
       "key pair to install (default: the public half of --identity, else shoal's own key)",
@@ -55,6 +57,11 @@ export const launchCommand = (program: Command): void => {
     };
     const server = await launch(api, report, imageOrFile, options);
     if (format === 'json') return printOne(format, { ...server, created_resources: created });
+    if (addressesOf(server).length === 0 && (await hasUnmanagedPort(api, server.id))) {
+      const advice = `The LAN gives it its address, which shoal does not know. Look it up in the LAN's DHCP server, or with: shoal server console ${quoted(server.name)}`;
+      if (remote.length > 0) throw new ShoalError('CONFLICT', `Cannot run the command. ${advice}`);
+      return say(advice);
+    }
     const fixedIp = await needsFixedIp(api, server);
     const project = options.project === undefined ? '' : ` --project ${quoted(options.project)}`;
     const isNew = created.some(({ id }) => id === server.id);

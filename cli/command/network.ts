@@ -148,14 +148,28 @@ export const networkCommands = (program: Command): void => {
     create,
   );
   changing(
-    verb(network, 'connect-lan', "give servers floating IPs on the hosts' own LAN (admins only)")
-      .argument('<first-last>', 'addresses of the LAN that nothing else uses, also no DHCP server', poolOf)
+    verb(network, 'connect-lan', "give servers addresses on the hosts' own LAN (admins only)")
+      .argument('[first-last]', 'addresses of the LAN that nothing else uses, also no DHCP server', poolOf)
+      .addOption(
+        new Option(
+          '--dhcp <server>',
+          'who gives servers on the LAN their addresses; lan needs no range, and gives up security groups (default: shoal)',
+        ).choices(['shoal', 'lan']),
+      )
       .option('--gateway <address>', "the LAN's router (default: this machine's)")
       .option('--subnet <cidr>', "the LAN's prefix (default: this machine's that has the addresses)")
-      .option('--name <name>', 'of a new external network (default: public)'),
+      .option('--name <name>', 'of a new external network (default: public)')
+      .hook('preAction', (command) => {
+        if (command.args.length === 0 && command.opts<LanOptions>().dhcp === undefined)
+          command.error("error: missing required argument 'first-last'. Give it, or --dhcp lan");
+      }),
     networks,
-    async (api, [range = ''], options: LanOptions) =>
-      (await import('../network/lan.ts')).connectLan(api, poolOf(range), options),
+    async (api, [range], options: LanOptions) =>
+      (await import('../network/lan.ts')).connectLan(
+        api,
+        range === undefined ? undefined : poolOf(range),
+        options,
+      ),
   );
   for (const [name, description, change] of [
     ['share', 'let a project put servers directly on a network, such as the LAN', shareNetwork],

@@ -79,6 +79,7 @@ export const serverCommands = (program: Command): void => {
     .option('--user-data <file>', 'script or cloud-config for its first boot')
     .addOption(new Option('--public-key <file>', 'public key whose owner may log in').conflicts('keyName'))
     .option('--network <network>', "name or id; repeatable (default: the project's network)", repeatable)
+    .option('--fixed-ip <address>', 'its address on the first --network (default: a free one)')
     .option('--security-group <group>', 'name or id; repeatable (default: "default")', repeatable)
     .option('--floating-ip [network]', 'give it a new floating IP from an external network')
     .option('--zone <zone>', 'availability zone')

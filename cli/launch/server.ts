@@ -19,7 +19,7 @@ import { networks } from '../network/networks.ts';
 import { say } from '../output.ts';
 import { findByNameOrId } from '../resource/find.ts';
 import { find, findId } from '../resource/kind.ts';
-import { specOf, withoutFloatingIp } from '../server/create.ts';
+import { requireNetworkFor, specOf, withoutFloatingIp } from '../server/create.ts';
 import { flavors } from '../server/flavors.ts';
 import { keyPairs } from '../server/key-pairs.ts';
 import { servers, sshForwardOf, waitForStart } from '../server/servers.ts';
@@ -28,9 +28,10 @@ import type { SshOptions } from '../server/ssh.ts';
 import { chooseFlavor, ensureImage, type ImageChoice, unusedName } from './image.ts';
 import { adviceFor, ensureNetwork, ensureRouted, isProviderNetwork, namedNetwork } from './network.ts';
 
-export interface LaunchOptions extends SshOptions, ImageChoice, SizeOptions {
+export interface LaunchOptions extends Omit<SshOptions, 'fixedIp'>, ImageChoice, SizeOptions {
   readonly name?: string;
   readonly network?: string;
+  readonly fixedIp?: string;
   readonly keyName?: string;
   readonly userData?: string;
 }
@@ -57,7 +58,8 @@ export const launch = async (
   imageOrFile: string,
   options: LaunchOptions,
 ): Promise<Server> => {
-  const { keyName, userData, identity } = options;
+  const { keyName, userData, identity, fixedIp } = options;
+  requireNetworkFor(options);
   const publicKey = keyName === undefined && identity !== undefined ? `${identity}.pub` : undefined;
   for (const file of [userData, publicKey]) if (file !== undefined) accessSync(file);
   await findId(api, keyPairs, keyName);
@@ -81,6 +83,7 @@ export const launch = async (
   const name = options.name ?? unusedName(image.name?.slice(0, 200) || 'server', existing);
   const wanted = {
     ...{ image: image.id, flavor: flavor.id, network: [network.id], ssh: true },
+    fixedIp,
     ...(keyName !== undefined && { keyName }),
     ...(publicKey !== undefined && { publicKey }),
     ...(userData !== undefined && { userData }),

@@ -5,6 +5,7 @@
 import { readFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import ipaddr from 'ipaddr.js';
+import { unmanagedEffect } from '../../proto/client/lan.ts';
 import { neutron, type Pool } from '../../proto/client/network.ts';
 import { ShoalError } from '../../proto/error.ts';
 import type { Network } from '../../proto/rest/network/answers.ts';
@@ -16,6 +17,7 @@ export interface LanOptions {
   readonly name?: string;
   readonly subnet?: string;
   readonly gateway?: string;
+  readonly dhcp?: 'shoal' | 'lan';
 }
 
 /** What this machine knows of its networks. */
@@ -54,11 +56,23 @@ const readSurroundings = (): Surroundings => {
   };
 };
 
-export const planLan = ({ start, end }: Pool, { subnet, gateway }: LanOptions, here: Surroundings): Lan => {
-  if (![start, end].every((address) => IPv4.isValidFourPartDecimal(address)))
-    throw refusal(`${start}-${end} is not a range of IPv4 addresses, such as 192.0.2.100-192.0.2.199`);
+/** Without a range, the LAN is the one with this machine's default gateway, or its only one. */
+const ownLan = ({ subnet, gateway }: LanOptions, { cidrs, defaultGateways }: Surroundings): Lan => {
+  if (gateway !== undefined) throw refusal('--gateway needs a range of addresses');
+  const routed = cidrs.find((cidr) => isIn(cidr, defaultGateways[0] ?? ''));
+  const cidr = subnet ?? routed ?? (cidrs.length === 1 ? cidrs[0] : undefined);
+  if (cidr === undefined) throw refusal('name it with --subnet, such as 192.0.2.0/24');
+  return { cidr: prefixOf(cidr), gateway };
+};
+
+export const planLan = (pool: Pool | undefined, options: LanOptions, here: Surroundings): Lan => {
+  const { subnet, gateway } = options;
   if (subnet !== undefined && !IPv4.isValidCIDRFourPartDecimal(subnet))
     throw refusal(`${subnet} is not an IPv4 prefix, such as 192.0.2.0/24`);
+  if (!pool) return ownLan(options, here);
+  const { start, end } = pool;
+  if (![start, end].every((address) => IPv4.isValidFourPartDecimal(address)))
+    throw refusal(`${start}-${end} is not a range of IPv4 addresses, such as 192.0.2.100-192.0.2.199`);
   const known = [...new Set((subnet === undefined ? here.cidrs : [subnet]).map(prefixOf))];
   const cidr = known.find((each) => isIn(each, start) && isIn(each, end));
   if (!cidr)
@@ -72,7 +86,12 @@ export const planLan = ({ start, end }: Pool, { subnet, gateway }: LanOptions, h
   return { cidr, gateway: gateway ?? here.defaultGateways.find((each) => isIn(cidr, each)) };
 };
 
-const createNetwork = async (api: Client, cidr: string, name = 'public'): Promise<Network> => {
+const createNetwork = async (
+  api: Client,
+  cidr: string,
+  { name = 'public', dhcp }: LanOptions,
+  hasRange: boolean,
+): Promise<Network> => {
   const all = await neutron.network.query(api);
   const physical = all.filter((network) => network['provider:network_type'] === 'flat');
   const twin = (await neutron.subnet.query(api, { cidr })).find(({ network_id }) =>
@@ -84,7 +103,8 @@ const createNetwork = async (api: Client, cidr: string, name = 'public'): Promis
   const fields = {
     name,
     'router:external': true,
-    is_default: !all.some(({ is_default }) => is_default),
+    is_default: hasRange && !all.some(({ is_default }) => is_default),
+    ...(dhcp === 'lan' && { 'shoal:unmanaged': true }),
     'provider:network_type': 'flat',
     'provider:physical_network': cidr,
   };
@@ -101,11 +121,13 @@ const createNetwork = async (api: Client, cidr: string, name = 'public'): Promis
   return made;
 };
 
-export const connectLan = async (api: Client, pool: Pool, options: LanOptions): Promise<Network> => {
-  if (!api.isAdmin) throw new ShoalError('FORBIDDEN', 'Cannot connect the LAN: only an admin may');
-  const { cidr, gateway } = planLan(pool, options, readSurroundings());
-  const [found] = await neutron.network.query(api, { 'provider:physical_network': cidr });
-  const network = found ?? (await createNetwork(api, cidr, options.name));
+const addRange = async (
+  api: Client,
+  network: Network,
+  { cidr, gateway }: Lan,
+  pool: Pool,
+  options: LanOptions,
+): Promise<void> => {
   const [known] = await neutron.subnet.query(api, { network_id: network.id, cidr });
   // It replaces the ranges that it overlaps, so that a range can be widened or narrowed.
   const others = known?.allocation_pools.filter((each) => isBefore(each, pool) || isBefore(pool, each)) ?? [];
@@ -119,11 +141,7 @@ export const connectLan = async (api: Client, pool: Pool, options: LanOptions): 
         cidr,
         gateway_ip: gateway ?? null,
         allocation_pools,
-      })
-  ).catch(async (error: unknown) => {
-    if (!found) await neutron.network.remove(api, network).catch(() => {});
-    throw error;
-  });
+      }));
   const ranges = subnet.allocation_pools.map(({ start, end }) => `${start}-${end}`).join(', ');
   say(`Network "${network.name}" hands out ${ranges}, on every host that has an address in ${cidr}.`);
   say(
@@ -131,5 +149,34 @@ export const connectLan = async (api: Client, pool: Pool, options: LanOptions): 
       ? `Its gateway is ${subnet.gateway_ip}. Next: shoal launch debian-13`
       : 'It has no gateway, so servers reach only the LAN. To set one, run this again with --gateway.',
   );
-  return network;
+};
+
+export const connectLan = async (
+  api: Client,
+  pool: Pool | undefined,
+  options: LanOptions,
+): Promise<Network> => {
+  if (!api.isAdmin) throw new ShoalError('FORBIDDEN', 'Cannot connect the LAN: only an admin may');
+  const { dhcp } = options;
+  const lan = planLan(pool, options, readSurroundings());
+  const [found] = await neutron.network.query(api, { 'provider:physical_network': lan.cidr });
+  if (!pool && dhcp !== 'lan' && !found?.subnets.length)
+    throw refusal('shoal needs a range of addresses to hand out');
+  const network = found ?? (await createNetwork(api, lan.cidr, options, pool !== undefined));
+  if (pool)
+    await addRange(api, network, lan, pool, options).catch(async (error: unknown) => {
+      if (!found) await neutron.network.remove(api, network).catch(() => {});
+      throw error;
+    });
+  if (dhcp === undefined) return network;
+  const changed = found
+    ? await neutron.network.update(api, found.id, { 'shoal:unmanaged': dhcp === 'lan' })
+    : network;
+  say(
+    dhcp === 'lan'
+      ? `Network "${network.name}" leaves the addresses in ${lan.cidr} to the LAN's DHCP server, or to the guests. ${unmanagedEffect}`
+      : `New servers on network "${network.name}" get their addresses from shoal.`,
+  );
+  if (found) say('Existing servers stay as they are until their interface is detached and attached again.');
+  return changed;
 };

@@ -1,6 +1,6 @@
 /** Creates a server, and what it needs for SSH. */
 
-import { lanAddressOf } from '../../proto/client/lan.ts';
+import { hasUnmanagedPort, lanAddressOf } from '../../proto/client/lan.ts';
 import {
   addFloatingIp,
   createServer as create,
@@ -32,6 +32,7 @@ export interface CreateOptions extends SizeOptions {
   readonly publicKey?: string;
   readonly userData?: string;
   readonly network?: readonly string[];
+  readonly fixedIp?: string | undefined;
   readonly securityGroup?: readonly string[];
   /** True: from the external network of the server's router. False: none, even with `ssh`. */
   readonly floatingIp?: string | boolean;
@@ -53,6 +54,17 @@ const flavorIdOf = async (api: Client, options: SizeOptions, imageId?: string): 
   return (await flavorOfSize(api, size, { base, image })).id;
 };
 
+export const requireNetworkFor = ({
+  fixedIp,
+  network,
+}: {
+  fixedIp?: string | undefined;
+  network?: unknown;
+}): void => {
+  if (fixedIp !== undefined && network === undefined)
+    throw new ShoalError('BAD_REQUEST', `Cannot use the address ${fixedIp}: name its network with --network`);
+};
+
 /** Looks up what the user named before it creates a key pair or a group, so a typing error changes nothing. */
 export const specOf = async (
   api: Client,
@@ -60,13 +72,16 @@ export const specOf = async (
   name: string,
   options: CreateOptions,
 ): Promise<ServerSpec> => {
-  const { ssh, publicKey, image, volume } = options;
+  const { ssh, publicKey, image, volume, fixedIp } = options;
+  requireNetworkFor(options);
   const named = await idsOf(api, securityGroups, options.securityGroup);
   if (image === undefined && volume === undefined)
     throw new ShoalError('BAD_REQUEST', 'Cannot create a server: give --image or --volume');
   const joined =
     options.network && (await Promise.all(options.network.map((each) => find(api, networks, each))));
   for (const network of joined ?? []) requireJoinable(api, network);
+  // With a security group, the server would get its address from shoal.
+  const isLeftToLan = !named && !fixedIp && joined?.some((network) => network['shoal:unmanaged']);
   const imageRef = await findId(api, images, image);
   return {
     name,
@@ -75,12 +90,13 @@ export const specOf = async (
     cdromId: await findId(api, images, options.cdrom),
     flavorRef: await flavorIdOf(api, options, imageRef),
     networkIds: joined?.map(({ id }) => id),
+    fixedIp,
     user_data: options.userData && readUserData(options.userData),
     config_drive: options.configDrive,
     availability_zone: options.zone,
     metadata: options.metadata,
     key_name: options.keyName ?? (ssh || publicKey ? await ensureKeyPair(api, report, publicKey) : undefined),
-    groups: ssh ? [...(named ?? ['default']), await ensureSshGroup(api, report)] : named,
+    groups: ssh && !isLeftToLan ? [...(named ?? ['default']), await ensureSshGroup(api, report)] : named,
   };
 };
 
@@ -106,7 +122,11 @@ export const createServer = async (
     report({ kind: servers.noun, name, id });
     await waitForStart(api, id);
   }
-  if (floatingIp ?? (ssh && !(await sshForwardOf(api, id)) && !(await lanAddressOf(api, id))))
+  const isReachable = async (): Promise<boolean> =>
+    Boolean(
+      (await sshForwardOf(api, id)) || (await lanAddressOf(api, id)) || (await hasUnmanagedPort(api, id)),
+    );
+  if (floatingIp ?? (ssh && !(await isReachable())))
     await addFloatingIp(api, report, id, externalId).catch(withoutFloatingIp(name));
   return servers.show(api, id);
 };

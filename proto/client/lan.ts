@@ -12,6 +12,16 @@ export const isLan = ({ projectId }: Pick<Api, 'projectId'>, network: Network): 
   network['router:external'] &&
   (network.project_id === projectId || (network.shared && isTrusted(network, action)));
 
+/** What an admin gives up with `shoal:unmanaged`. */
+export const unmanagedEffect =
+  'New servers there have no security groups and no protection against spoofing: a guest can take any address of the LAN, or answer DHCP. shoal does not know their addresses, so it shows none, and gives them no DNS name, floating IP or metadata service. They get a config drive instead.';
+
+/** Whether the server has a NIC whose address the LAN or the guest chooses. */
+export const hasUnmanagedPort = async (api: Api, serverId: string): Promise<boolean> =>
+  (await neutron.port.query(api, { device_id: serverId })).some(
+    ({ fixed_ips, port_security_enabled }) => fixed_ips.length === 0 && !port_security_enabled,
+  );
+
 /** The server's IPv4 address on an external network, if it is directly on one. */
 export const lanAddressOf = async (api: Api, serverId: string): Promise<string | undefined> => {
   const [ports, external] = await Promise.all([

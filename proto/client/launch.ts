@@ -113,6 +113,8 @@ export interface ServerSpec
   readonly cdromId?: string | undefined;
   /** Default: the project's network. */
   readonly networkIds?: readonly string[] | undefined;
+  /** Its address on the first of those. Default: a free one. */
+  readonly fixedIp?: string | undefined;
   /** Names or ids. Default: the group `default`. */
   readonly groups?: readonly string[] | undefined;
 }
@@ -130,7 +132,7 @@ const releasing =
 
 /** Returns the server's id. `reserved` is a floating IP for `connectFloatingIp`, which a failure releases. */
 export const createServer = async (api: Api, spec: ServerSpec, reserved?: FloatingIp): Promise<string> => {
-  const { volumeId: uuid, cdromId, networkIds, groups, ...fields } = spec;
+  const { volumeId: uuid, cdromId, networkIds, fixedIp, groups, ...fields } = spec;
   const root = { uuid, source_type: 'volume', destination_type: 'volume', boot_index: 0 } as const;
   const cdrom = {
     uuid: cdromId,
@@ -142,7 +144,7 @@ export const createServer = async (api: Api, spec: ServerSpec, reserved?: Floati
   const server = {
     ...fields,
     block_device_mapping_v2: devices.length > 0 ? devices : undefined,
-    networks: networkIds?.map((id) => ({ uuid: id })),
+    networks: networkIds?.map((id, at) => ({ uuid: id, ...(at === 0 && fixedIp && { fixed_ip: fixedIp }) })),
     security_groups: groups?.map((name) => ({ name })),
     ...(reserved && { metadata: { ...fields.metadata, ...metadataFor(reserved) } }),
   };

@@ -55,8 +55,12 @@ export const usableNetworks = async (api: Api, projectId = api.projectId): Promi
 export const isTrusted = (network: Network, action?: RbacAction): boolean =>
   network['shoal:trusted_access']?.some((each) => !action || each === action) ?? true;
 
+/** A LAN of which the cloud has no addresses. Servers can join it, but routers and floating IPs cannot. */
+export const isBridgeOnly = (network: Network): boolean =>
+  network['shoal:unmanaged'] === true && network.subnets.length === 0;
+
 export const isTrustedExternal = (network: Network): boolean =>
-  network['router:external'] && isTrusted(network, 'access_as_external');
+  network['router:external'] && !isBridgeOnly(network) && isTrusted(network, 'access_as_external');
 
 /** The default external network, or the only one. Undefined if there is none; throws if the user must choose. */
 export const defaultExternalNetwork = async (api: Api): Promise<Network | undefined> => {

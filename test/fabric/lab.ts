@@ -215,7 +215,8 @@ export const openLab = async (hostIds, settings = {}) => {
       await sh(`nsenter --net=${await lab.hosts[hostId].namespace()} ip link set eth0 netns ${box.pid}`);
       await box.sh(`echo 0 >/proc/sys/net/ipv6/conf/eth0/accept_dad
         ip link set eth0 address ${port.macAddress} mtu ${network.mtu} up
-        ip address add ${port.fixedIps[0].address}/24 dev eth0
+        ${port.fixedIps.length > 0 ? '' : 'exit'}
+        ip address add ${port.fixedIps[0]?.address}/24 dev eth0
         ip route add default via ${network.subnets[0].gatewayIp}`);
     },
     async guest(hostId, network, addresses, fields = {}) {

@@ -57,6 +57,7 @@ test('network API: whatever an update accepts reads back', async (t) => {
         'router:external': [false, true],
         is_default: both,
         port_security_enabled: both,
+        'shoal:unmanaged': [false],
         mtu: [68, 1450],
       },
     ],

@@ -2,6 +2,7 @@
 import test from 'ava';
 import { restoreNic, savedPortsOf } from '../../agent/network/restore/restore-ports.ts';
 import { check, memberAt, serving, startBalancers } from '../balancer/requests.ts';
+import { hostId } from '../membership/fake-network.ts';
 import { copyInto, draftOf } from './drafts.ts';
 import { absent, at, idsOf, ipsOf, slaac, startRequests } from './requests.ts';
 
@@ -200,4 +201,23 @@ test('a load balancer comes back whole, without the members on subnets that the 
   t.regex((await copyInto(net, draft, 'b').run()).join(), /failed load balancer shop,.*member/);
   draft.take('network.port');
   t.regex((await copyInto(net, draft, 'a').run()).join(), /^omitted load balancer shop,- Its port is not in/);
+});
+
+test("a member's port on an unmanaged LAN comes back as it was, or with an address if the LAN has changed", async (t) => {
+  const net = await startRequests(t);
+  await net.service.topology.publishHost({ hostId: hostId(0), physicalNetworks: ['lan'] });
+  const flat = { 'provider:network_type': 'flat', 'provider:physical_network': 'lan' };
+  const network = await net.create('network', { ...flat, shared: true, 'shoal:unmanaged': true }, 'admin');
+  await net.create('subnet', { network_id: network.id, cidr: '192.0.2.0/24' }, 'admin');
+  await net.create('port', { network_id: network.id, project_id: 'a' }, 'admin');
+  const draft = await draftOf(net);
+  const restored = async () => {
+    await net.is(net.remove(net.known('port', (await net.get('/ports'))[0].id)));
+    await copyInto(net, draft, 'a').run();
+    const [port] = await net.get('/ports');
+    return [ipsOf(port).length, port.port_security_enabled];
+  };
+  t.deepEqual(await restored(), [0, false]);
+  await net.call('PUT', `/networks/${network.id}`, { network: { 'shoal:unmanaged': false } }, 'admin');
+  t.deepEqual(await restored(), [1, true]);
 });

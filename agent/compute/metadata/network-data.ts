@@ -58,18 +58,19 @@ const linksOf = ({ server, ports, isUserMode }: Instance): Link[] => {
   const { id, macAddress } = server;
   // Our DHCP servers do not reach the networks of a remote hypervisor.
   const hasDhcp = !isRemote(server.driver);
-  const userMode = [{ type: 'ipv4_dhcp' }];
-  if (macAddress !== null) return [{ id, networkId: id, macAddress, mtu: 1500, networks: userMode }];
+  const dhcp = [{ type: 'ipv4_dhcp' }];
+  if (macAddress !== null) return [{ id, networkId: id, macAddress, mtu: 1500, networks: dhcp }];
   return ports.map((port) => ({
     ...port,
     mtu: isUserMode ? Math.min(port.network.mtu, standardMtu) : port.network.mtu,
-    networks: isUserMode
-      ? userMode
-      : withoutRepeats(
-          subnetAddressesOf(port).map(({ subnet, address }) =>
-            addressing({ ...subnet, enableDhcp: subnet.enableDhcp && hasDhcp }, address),
+    networks:
+      isUserMode || (port.network.isUnmanaged && port.fixedIps.length === 0)
+        ? dhcp
+        : withoutRepeats(
+            subnetAddressesOf(port).map(({ subnet, address }) =>
+              addressing({ ...subnet, enableDhcp: subnet.enableDhcp && hasDhcp }, address),
+            ),
           ),
-        ),
   }));
 };
 

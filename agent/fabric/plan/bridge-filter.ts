@@ -99,13 +99,16 @@ const edgeAnswersToRouters = (view: HostView): string | false =>
     'ether daddr set ff:ff:ff:ff:ff:ff',
   );
 
+/** Its guest asks the LAN's own DHCP server, whose offers dnsmasq would contradict. */
+const isLeftToLan = ({ fixedIps, portSecurity }: PortSpec): boolean => fixedIps.length === 0 && !portSecurity;
+
 /** The services know a guest by its source address, so this holds for address pairs and without port security too. */
 const toServices = (port: PortSpec): Lines => [
   `ether saddr != ${port.macAddress} drop`,
   // The client hardware address in a DHCP request.
   `udp dport 67 @th,288,48 != 0x${port.macAddress.replaceAll(':', '')} drop`,
   'ether type arp accept',
-  `${dhcpDiscover} accept`,
+  !isLeftToLan(port) && `${dhcpDiscover} accept`,
   ...ownAddresses(port).map((address) => `${familyOf(address)} saddr ${address} accept`),
   'drop',
 ];
@@ -182,8 +185,10 @@ const claimsOfHosts = (view: HostView): Lines => {
 /** By itself it closes every tap. */
 export const bridgeFilter = (view: HostView): string => {
   const servedTaps = view.localPorts
-    .filter((port) =>
-      networkOf(view, port).subnets.some((subnet) => subnet.ipVersion === 4 && subnet.enableDhcp),
+    .filter(
+      (port) =>
+        !isLeftToLan(port) &&
+        networkOf(view, port).subnets.some((subnet) => subnet.ipVersion === 4 && subnet.enableDhcp),
     )
     .map(({ id }) => `"${tapName(id)}"`);
   return table(name, [

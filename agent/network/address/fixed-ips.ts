@@ -140,8 +140,8 @@ export const claimDefaultIps = async (tx: Transaction, port: Port): Promise<Fixe
   return fixedIps;
 };
 
-/** Does the request name an address that is not among these? */
-export const namesNewAddress = (requests: readonly FixedIpBody[], current: readonly FixedIp[]): boolean =>
-  requests.some(
-    ({ ip_address }) => ip_address && !current.some((ip) => ip.address === parseIp(ip_address).text),
-  );
+/** The addresses that the request names, and that are not among these. */
+export const newAddressesIn = (requests: readonly FixedIpBody[], current: readonly FixedIp[]): string[] =>
+  requests
+    .flatMap(({ ip_address }) => (ip_address ? parseIp(ip_address).text : []))
+    .filter((address) => !current.some((ip) => ip.address === address));

@@ -25,7 +25,7 @@ import {
   subnets,
 } from '../model/collections.ts';
 import type { Caller } from '../port.ts';
-import type { RouterRecord } from '../records.ts';
+import type { NetworkRecord, RouterRecord } from '../records.ts';
 import { createFloatingIp, deleteFloatingIp, updateFloatingIp } from '../resources/floating-ips.ts';
 import { createNetwork, deleteNetwork, updateNetwork } from '../resources/networks.ts';
 import type { PortBody } from '../resources/port-settings.ts';
@@ -133,14 +133,18 @@ const servePorts = (serve: Serve, { members }: ApiParts): void => {
 };
 
 export const serveResources = (serve: Serve, parts: ApiParts): void => {
+  const checkFormat = (network: NetworkRecord): NetworkRecord => {
+    if (network.isUnmanaged) parts.formats.require('unmanagedNetworks', 'leave addresses to the LAN');
+    return network;
+  };
   serveResource(serve, {
     kind: 'network',
     collection: networks,
     view: networkView,
     get: getNetwork,
     visible: visibleNetworks,
-    create: createNetwork,
-    update: updateNetwork,
+    create: (...request) => createNetwork(...request).then(checkFormat),
+    update: (...change) => updateNetwork(...change).then(checkFormat),
     delete: deleteNetwork,
   });
   serveResource(serve, {

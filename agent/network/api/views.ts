@@ -79,6 +79,7 @@ export const networkView: ViewOf<NetworkRecord, 'network'> = {
   shared: (network, { reader, caller }) => isGranted(reader, caller.projectId, network, 'access_as_shared'),
   'router:external': ({ isExternal }) => isExternal,
   'shoal:trusted_access': (network, { reader, caller }) => trustedActions(reader, caller.projectId, network),
+  'shoal:unmanaged': ({ isUnmanaged = false }) => isUnmanaged,
   is_default: ({ isDefault }) => isDefault,
   port_security_enabled: ({ portSecurity }) => portSecurity,
   mtu: ({ mtu }) => mtu,

@@ -51,6 +51,7 @@ const applyBody = async (
     shared: differs(body.shared, current.isShared),
     'router:external': differs(body['router:external'], current.isExternal),
     is_default: differs(body.is_default, current.isDefault),
+    'shoal:unmanaged': differs(body['shoal:unmanaged'], current.isUnmanaged ?? false),
   });
   const network = withChanges(current, {
     name: body.name,
@@ -60,9 +61,12 @@ const applyBody = async (
     isExternal: body['router:external'],
     isDefault: body.is_default ?? (current.isDefault && body['router:external']),
     portSecurity: body.port_security_enabled,
+    isUnmanaged: body['shoal:unmanaged'],
     mtu: body.mtu === undefined ? undefined : await chooseMtu(reader, current, body.mtu),
   });
   for (const subnet of await subnetsOf(reader, network)) checkMtuFits(network, subnet);
+  if (network.isUnmanaged && network.segment.type === 'vxlan')
+    throw invalidInput('only a flat or VLAN network can be unmanaged');
   if (network.isDefault && !network.isExternal)
     throw invalidInput('only an external network can be the default');
   if (network.isDefault && network.isRestricted)

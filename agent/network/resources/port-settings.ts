@@ -4,7 +4,7 @@ import type { HostId } from '../../../proto/ids.ts';
 import { dhcpOptionsMax, type UpdateBody } from '../../../proto/rest/network/bodies.ts';
 import { formatDhcpOption } from '../../fabric/spec/dhcp-option.ts';
 import type { DhcpOption } from '../../fabric/spec/topology.ts';
-import { namesNewAddress } from '../address/fixed-ips.ts';
+import { newAddressesIn } from '../address/fixed-ips.ts';
 import { parseIpOrCidr, withHostBits } from '../address/ip.ts';
 import { parseMac } from '../address/mac.ts';
 import { badRequest, conflict, invalidInput, refuseDuplicates } from '../errors.ts';
@@ -15,6 +15,7 @@ import { isServerPort, isServicePort } from '../model/port-kinds.ts';
 import type { Caller } from '../port.ts';
 import type { PortRecord } from '../records.ts';
 import type { Reader } from '../store/port.ts';
+import { checkChosenAddresses } from './chosen-addresses.ts';
 
 /** `hostId` and `unknownHost` are what the API resolved `binding:host_id` to. */
 export type PortBody = UpdateBody<'port'> & {
@@ -140,12 +141,13 @@ export const applyPortBody = async (
     dhcpOptions: mergeDhcpOptions(current, body.extra_dhcp_opts),
   });
   // On a shared network, these would let one project pose as another.
-  requireNetworkOwnerFor(caller, await networks.require(reader, port.networkId), {
+  const network = await networks.require(reader, port.networkId);
+  requireNetworkOwnerFor(caller, network, {
     port_security_enabled: current.portSecurity && !port.portSecurity,
     allowed_address_pairs:
       port.addressPairs.length > 0 && !isDeepStrictEqual(port.addressPairs, current.addressPairs),
-    'the ip_address of a fixed IP': namesNewAddress(body.fixed_ips ?? [], current.fixedIps),
   });
+  await checkChosenAddresses(reader, caller, network, newAddressesIn(body.fixed_ips ?? [], current.fixedIps));
   checkDevice(caller, current, port);
   checkOutside(port);
   checkPortSecurity(port, body);

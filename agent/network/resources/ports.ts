@@ -16,6 +16,11 @@ import { applyPortBody, type PortBody } from './port-settings.ts';
 import { reviseRouter } from './router-checks.ts';
 import { ensureDefaultGroup } from './security-groups.ts';
 
+/** The filters of a port need to know its addresses. An empty list of groups closes the port, unless it also turns them off. */
+const asksForManagement = (body: CreateBody<'port'>): boolean =>
+  body.fixed_ips !== undefined ||
+  (body.port_security_enabled ?? Boolean(body.security_groups || body.allowed_address_pairs?.length));
+
 /** `trusted` holds fields that Compute sets and that no policy applies to. */
 export const createPort = async (
   tx: Transaction,
@@ -35,12 +40,14 @@ export const createPort = async (
     network.id,
     trusted.macAddress ?? body.mac_address,
   );
-  const port = await applyPortBody(tx, caller, { ...draft, portSecurity: network.portSecurity }, body);
+  const isLeftToLan = network.isUnmanaged && !asksForManagement(body);
+  const portSecurity = network.portSecurity && !isLeftToLan;
+  const port = await applyPortBody(tx, caller, { ...draft, portSecurity }, body);
   const securityGroupIds =
     port.portSecurity && body.security_groups === undefined
       ? [await ensureDefaultGroup(tx, port.projectId)]
       : port.securityGroupIds;
-  return insertPort(tx, { ...port, securityGroupIds, ...trusted }, body.fixed_ips);
+  return insertPort(tx, { ...port, securityGroupIds, ...trusted }, isLeftToLan ? [] : body.fixed_ips);
 };
 
 const changeFixedIps = async (

@@ -6,7 +6,7 @@ import {
 } from '../../../proto/rest/network/bodies.ts';
 import type { StaticRoute } from '../../fabric/spec/topology.ts';
 import type { Formats } from '../../membership/formats.ts';
-import { claimRequestedIps, namesNewAddress } from '../address/fixed-ips.ts';
+import { claimRequestedIps, newAddressesIn } from '../address/fixed-ips.ts';
 import { parseRoutes } from '../address/routes.ts';
 import { badRequest, conflict, invalidInput } from '../errors.ts';
 import { differs, getExternalNetwork, requireAdminFor } from '../model/access.ts';
@@ -58,7 +58,8 @@ const changeGateway = async (
     enable_snat: differs(body.enable_snat, hadSnat),
     external_fixed_ips:
       requests &&
-      (requests.length > (kept?.fixedIps.length ?? 1) || namesNewAddress(requests, kept?.fixedIps ?? [])),
+      (requests.length > (kept?.fixedIps.length ?? 1) ||
+        newAddressesIn(requests, kept?.fixedIps ?? []).length > 0),
   });
   if (kept && requests) ports.update(tx, kept, { fixedIps: await claimRequestedIps(tx, kept, requests) });
   const fields = { networkId, deviceId: router.id, deviceOwner: deviceOwners.routerGateway };

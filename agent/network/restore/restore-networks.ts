@@ -83,6 +83,7 @@ const makeNetwork = async (
       isShared: saved.isShared && isPrivileged,
       isExternal: isPublic && isPrivileged,
       isDefault: false,
+      ...(saved.isUnmanaged && { isUnmanaged: isPrivileged }),
       isRestricted: false,
       hasPolicies: false,
       wildcards: {},

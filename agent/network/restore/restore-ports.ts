@@ -84,7 +84,9 @@ export const makePort = async (
   // On a shared network, these would let one project pose as another.
   const mayPose = chosen.projectId === projectId || work.isPrivileged;
   const { addressPairs = [], portSecurity: wasSecure = chosen.portSecurity } = saved;
-  const portSecurity = wasSecure || (!mayPose && chosen.portSecurity);
+  const wasLeftToLan = !wasSecure && saved.fixedIps?.length === 0;
+  const portSecurity =
+    wasSecure || (!mayPose && chosen.portSecurity && !(wasLeftToLan && chosen.isUnmanaged));
   if (portSecurity !== wasSecure || (!mayPose && addressPairs.length > 0))
     notes.push("Its port on another project's network has port security, and no allowed address pairs.");
 
@@ -112,7 +114,9 @@ export const makePort = async (
         securityGroupIds: [...groupIds],
         addressPairs: mayPose ? pairs : [],
       },
-      requests.length > 0 || saved.fixedIps?.length === 0 ? requests : undefined,
+      requests.length > 0 || (saved.fixedIps?.length === 0 && portSecurity === wasSecure)
+        ? requests
+        : undefined,
     );
   });
   if (saved.macAddress && port.macAddress !== saved.macAddress)

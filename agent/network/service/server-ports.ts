@@ -53,10 +53,15 @@ const planNic = async (
   }
   const network = await getNetwork(tx, caller, nic.networkId ?? '');
   await checkMayJoin(tx, caller.projectId, network);
-  if (network.subnetIds.length === 0)
+  if (network.subnetIds.length === 0 && !network.isUnmanaged)
     throw badRequest(
       'NetworkRequiresSubnet',
       `Network ${network.id} needs a subnet before servers can use it.`,
+    );
+  if (network.subnetIds.length === 0 && groupIds.length > 0)
+    throw badRequest(
+      'PortSecurityAndIPRequiredForSecurityGroups',
+      `Security groups need an address, and network ${network.id} has none to give.`,
     );
   return {
     portId: newResource(tx, caller.projectId).id,

@@ -48,6 +48,8 @@ export const resources = {
     subnets: Strs,
     /** The access that the project has as the owner or from an admin. Agents before 0.8.0 leave it out. */
     'shoal:trusted_access': Type.Optional(Type.Array(Type.Enum(rbacActions))),
+    /** Its own DHCP server or the guests choose the addresses. Agents before 0.12.0 leave it out. */
+    'shoal:unmanaged': Type.Optional(Bool),
     ...optional({
       'provider:network_type': Str,
       'provider:physical_network': StrOrNull,

@@ -46,6 +46,7 @@ const network = optional({
   'router:external': Flag,
   is_default: Flag,
   port_security_enabled: Flag,
+  'shoal:unmanaged': Flag,
   mtu: Whole,
 });
 const newNetwork = optional({

@@ -1,15 +1,16 @@
 /** The projects whose servers may be directly on an external network. */
-import { sharedWith, shareNetwork, unshareNetwork } from '../../../../proto/client/lan.ts';
-import { all, cloud } from '../api.ts';
+import { sharedWith, shareNetwork, unmanagedEffect, unshareNetwork } from '../../../../proto/client/lan.ts';
+import { all, cloud, neutron } from '../api.ts';
 import { listProjects } from '../identity/directory.ts';
 import { type Action, destructive } from '../ui/action.ts';
-import { optionsOf } from '../ui/field.ts';
+import { choices, optionsOf } from '../ui/field.ts';
 import { openForm } from '../ui/form.ts';
 import { nameIn, nameOf } from '../ui/format.ts';
 import type { Children } from '../ui/html.ts';
 import { list } from '../ui/list.ts';
 import { select, useLive } from '../ui/live.ts';
 import { section } from '../ui/page.ts';
+import { banner } from '../ui/parts.ts';
 import type { Network } from './network.ts';
 
 const everyone = { value: '*', label: 'All projects' };
@@ -19,6 +20,31 @@ const explainUse = (error: Error): never => {
     ? new Error('This network still has servers or ports that need it. Detach or delete them first.')
     : error;
 };
+
+const addressingAction = (network: Network): Action => ({
+  label: 'Change addressing',
+  role: 'admin',
+  when: network['provider:network_type'] !== 'vxlan',
+  run: () =>
+    openForm(`Addresses of new servers on ${nameOf(network)}`, {
+      intro: 'Existing servers stay as they are.',
+      fields: [
+        {
+          name: 'dhcp',
+          label: 'Addresses come from',
+          options: choices({ shoal: "The cloud's pool", lan: "The LAN's DHCP server, or the guest" }),
+          value: network['shoal:unmanaged'] ? 'lan' : 'shoal',
+        },
+      ],
+      footer: ({ dhcp }) => dhcp === 'lan' && banner('warning', unmanagedEffect),
+      submitLabel: 'Save',
+      submit: ({ dhcp }) =>
+        neutron.call('PUT /networks/:id', {
+          id: network.id,
+          body: { network: { 'shoal:unmanaged': dhcp === 'lan' } },
+        }),
+    }),
+});
 
 export const LanAccess = ({ network }: { readonly network: Network }): Children => {
   const live = useLive(() => all({ allowed: sharedWith(cloud, network.id), projects: listProjects() }));
@@ -44,7 +70,7 @@ export const LanAccess = ({ network }: { readonly network: Network }): Children 
   };
   return section(
     'Servers directly on this network',
-    [allow],
+    [addressingAction(network), allow],
     list<string>({
       live: select(live, ({ allowed }) => allowed),
       noun: 'projects',

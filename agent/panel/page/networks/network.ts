@@ -1,6 +1,6 @@
 /** The resources of the Network API. An admin's listings cover all projects, so each is narrowed to one. */
 
-import { isTrusted, usableNetworks } from '../../../../proto/client/network.ts';
+import { isBridgeOnly, isTrusted, usableNetworks } from '../../../../proto/client/network.ts';
 import type {
   FloatingIp,
   Network,
@@ -42,7 +42,8 @@ export const listNetworks = (projectId?: string): Promise<Network[]> => usableNe
 
 /** Can the project's servers join it? */
 export const isUsableBy = (projectId: string, network: Network): boolean =>
-  network.subnets.length > 0 && (network.shared || network.project_id === projectId);
+  (network.subnets.length > 0 || isBridgeOnly(network)) &&
+  (network.shared || network.project_id === projectId);
 
 export const isUsable = (network: Network): boolean => isUsableBy(session().project.id, network);
 
@@ -56,7 +57,10 @@ export const networkOptions = (networks: readonly Network[], action: RbacAction)
 ];
 
 export const externalOptions = (networks: readonly Network[]): Option[] =>
-  networkOptions(networks.filter(isExternal), 'access_as_external');
+  networkOptions(
+    networks.filter((each) => isExternal(each) && !isBridgeOnly(each)),
+    'access_as_external',
+  );
 
 export const ipsOf = (port: Port): string[] => port.fixed_ips.map(({ ip_address }) => ip_address);
 export const isServerPort = (port: Port): boolean => port.device_owner.startsWith('compute:');

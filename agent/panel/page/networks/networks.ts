@@ -227,7 +227,15 @@ const NetworkPage = ({ id }: { readonly id: string }): Children => {
         summary: network.description,
         actions: networkActions(network),
       },
-      card('Details', facts({ Kind: kindOf(network), MTU: network.mtu, ID: mono(id) })),
+      card(
+        'Details',
+        facts({
+          Kind: kindOf(network),
+          Addresses: network['shoal:unmanaged'] && "From the LAN's DHCP server, or the guest",
+          MTU: network.mtu,
+          ID: mono(id),
+        }),
+      ),
       section('Subnets', [addSubnetAction(network)], subnetList(network, subnets, ports, hosts)),
       api.isExternal(network) && hasRole('auditor') && element(LanAccess, { network }),
       section('Ports', [], portList(ports, [...servers, ...routers], hosts)),

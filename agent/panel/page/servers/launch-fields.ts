@@ -11,12 +11,14 @@ import {
   isUsable,
   listNetworks,
   listSecurityGroups,
+  listSubnets,
   networkOptions,
 } from '../networks/network.ts';
 import { routersByNetwork } from '../networks/routing.ts';
-import type { Option } from '../ui/field.ts';
+import type { Option, Values } from '../ui/field.ts';
 import { type Field, optionsOf } from '../ui/field.ts';
 import { nameOf } from '../ui/format.ts';
+import { type Children, html } from '../ui/html.ts';
 import { type MachineName, machineFields } from './launch-machine.ts';
 import { listSources, type Source } from './launch-sources.ts';
 import { listFlavors } from './server.ts';
@@ -33,6 +35,7 @@ export const loadChoices = () =>
     flavors: listFlavors(),
     keys: listKeyPairs(),
     networks: listNetworks(),
+    subnets: listSubnets(),
     routers: routersByNetwork(),
     groups: listSecurityGroups(),
     servers: listServerNames(),
@@ -46,6 +49,7 @@ export type Name =
   | 'keyName'
   | 'publicKey'
   | 'network'
+  | 'address'
   | 'ssh'
   | 'floating'
   | 'groups'
@@ -87,7 +91,7 @@ const keyFields = ({ keys }: Choices): Field<Name>[] => [
   { ...publicKeyField, name: 'publicKey', isShown: ({ key }) => key === pasteKey },
 ];
 
-const networkFields = ({ networks, routers, groups }: Choices): Field<Name>[] => {
+const networkFields = ({ networks, subnets, routers, groups }: Choices): Field<Name>[] => {
   const usable = networks.filter(isUsable);
   const lans = usable.filter((each) => isLan(cloud, each));
   const isDefault = ({ value }: Option): number =>
@@ -98,6 +102,24 @@ const networkFields = ({ networks, routers, groups }: Choices): Field<Name>[] =>
   // The router of a shared network belongs to another project, and cannot be seen.
   const isCutOff = (id: string): boolean =>
     !gatewayOf(id) && usable.some((each) => each.id === id && !each.shared);
+  const isUnmanaged = (id: string): boolean =>
+    usable.some((each) => each.id === id && each['shoal:unmanaged']);
+  // With a security group, the server would get its address from the cloud.
+  const isFiltered = ({ network, address }: Values<Name>): boolean =>
+    !isUnmanaged(network) || (address.trim() !== '' && rangesOf(network) !== '');
+  const rangesOf = (id: string): string =>
+    subnets
+      .filter(({ network_id }) => network_id === id)
+      .flatMap(({ allocation_pools }) => allocation_pools.map(({ start, end }) => `${start} to ${end}`))
+      .join(', ');
+  const addressNote = (values: Values<Name>): Children => {
+    const note = isFiltered(values)
+      ? rangesOf(values.network) && `Leave it empty for a free one from ${rangesOf(values.network)}.`
+      : "The LAN's DHCP server or the guest chooses the address, and no security group protects the server.";
+    return html`<p class="hint">${note}</p>`;
+  };
+  const hasAddressField = ({ network }: Values<Name>): boolean =>
+    lans.some(({ id }) => id === network) && rangesOf(network) !== '';
   const others = groups.filter(({ name }) => name !== sshGroupName);
   return [
     {
@@ -115,7 +137,16 @@ const networkFields = ({ networks, routers, groups }: Choices): Field<Name>[] =>
       hint:
         lans.length === 0 && externals.length > 0 && 'An admin can also allow servers directly on the LAN.',
       value: routed,
-      errors: /network|\bports?\b|subnet/i,
+      errors: /^(?!.*IP address).*(network|\bports?\b|subnet)/i,
+      below: (values) => isUnmanaged(values.network) && !hasAddressField(values) && addressNote(values),
+    },
+    {
+      name: 'address',
+      label: 'Address',
+      isOptional: true,
+      isShown: hasAddressField,
+      below: addressNote,
+      errors: /IP address|fixed_ip/i,
     },
     {
       name: 'floating',
@@ -138,6 +169,7 @@ const networkFields = ({ networks, routers, groups }: Choices): Field<Name>[] =>
       label: 'Allow SSH from anywhere',
       type: 'checkbox',
       value: true,
+      isShown: isFiltered,
       hint: `Adds the security group ${sshGroupName}, which opens port 22.`,
     },
     {
@@ -147,6 +179,7 @@ const networkFields = ({ networks, routers, groups }: Choices): Field<Name>[] =>
       options: optionsOf(others),
       value: others.find(({ name }) => name === 'default')?.id,
       isOptional: true,
+      isShown: isFiltered,
       errors: /security.group/i,
     },
   ];

@@ -68,6 +68,7 @@ const launch = async (choices: Choices, values: Values<Name>): Promise<string> =
       ? { volumeId: source }
       : { imageRef: source }),
     networkIds: networkId ? [networkId] : undefined,
+    fixedIp: values.address || undefined,
     key_name: keyName || values.key || undefined,
     user_data: user_data ? base64(user_data) : undefined,
   };

@@ -1,6 +1,6 @@
 /** A server's details, how to log in to it, and its graphs. */
 
-import { lanAddressOf } from '../../../../proto/client/lan.ts';
+import { hasUnmanagedPort, lanAddressOf } from '../../../../proto/client/lan.ts';
 import { addressesOf } from '../../../../proto/client/launch.ts';
 import type { Answer } from '../../../../proto/client/port.ts';
 import type { ShownDrill } from '../../../../proto/rest/cluster/backup-drill.ts';
@@ -34,12 +34,13 @@ const userOf = (image: Image | undefined): string =>
 interface Access {
   readonly image: Image | undefined;
   readonly lanAddress: string | undefined;
+  readonly isLeftToLan: boolean;
   readonly forward: SshForward | null;
   readonly storage: Answer<'compute', 'GET /servers/:serverId/shoal-disks'>;
 }
 
 const sshCommand = (server: Server, { image, forward }: Access, address: string): string => {
-  const file = keyFileOf(server.key_name);
+  const file = image?.disk_format !== 'iso' && keyFileOf(server.key_name);
   const ssh = [
     'ssh',
     file && `-i ${shellWord(file)}`,
@@ -54,12 +55,15 @@ const howToConnect = (server: Server, access: Access): Children => {
   const address = access.forward ? '127.0.0.1' : (outside ?? addressesOf(server, 'fixed')[0]);
   if (isIn(server, 'BUILD')) return html`<p>The SSH command appears here when the server has started.</p>`;
   if (!isRunning(server)) return html`<p>The server is not running.</p>`;
+  if (!address && access.isLeftToLan)
+    return html`<p>The LAN or the guest chooses its address. Look it up in the console, or in the LAN's DHCP server.</p>`;
   if (!address) return html`<p>The server has no address. Attach a network, or use its console.</p>`;
-  const key = server.key_name;
-  const noKey =
-    access.image?.disk_format === 'iso'
-      ? 'Install its system in the console first, and log in as the user that you create there.'
-      : 'It has no key pair, so the image or the user data must provide a login.';
+  // An installer reads no key.
+  const isFromIso = access.image?.disk_format === 'iso';
+  const key = isFromIso ? null : server.key_name;
+  const noKey = isFromIso
+    ? 'Install its system in the console first, and log in as the user that you create there.'
+    : 'It has no key pair, so the image or the user data must provide a login.';
   return html`<div class="stack tight">
     ${copyable('the SSH command', sshCommand(server, access, address))}
     ${access.forward && html`<p class="hint">Run this on the server's host, ${access.forward.host}, which has user-mode networking.</p>`}
@@ -114,6 +118,7 @@ export const Overview = ({ server }: { readonly server: Server }): Children => {
           ? glance.call('GET /images/:image', { image: imageId }).catch(ignoreNotFound)
           : undefined,
         lanAddress: lanAddressOf(cloud, server.id),
+        isLeftToLan: hasUnmanagedPort(cloud, server.id),
         storage: compute.call('GET /servers/:serverId/shoal-disks', { serverId: server.id }),
         forward: isRunning(server)
           ? compute
