@@ -12,6 +12,7 @@
 import { access, constants } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { inspect, parseArgs } from 'node:util';
+import { requireComplete } from '../proto/copy-result.ts';
 import { asShoalError, errorTable, ShoalError } from '../proto/error.ts';
 import {
   type RestoreReport,
@@ -138,10 +139,10 @@ const restore = async (request: RestoreRequest, address: string): Promise<void> 
   const files = `This report: ${join(directory(), restoreReportFile)}\nAdmin credentials: ${credentials}\n${caLine()}`;
   say({ ...host, report }, `${reportText(report)}\n${files}\n${nextStep()}`);
   // `dev up` goes on to start the hosts, and would take an error for an empty directory.
-  if (values.profile !== 'rehearsal' && report.notes.some(({ kind }) => kind === 'damaged'))
-    throw new ShoalError(
-      'DAMAGED',
-      `Restored only the intact part of backup ${report.backupId}. Start the agent to use it, or restore another --backup into an empty directory`,
+  if (values.profile !== 'rehearsal')
+    requireComplete(
+      report.result,
+      `Restored only the intact part of backup ${report.backupId}: the report names what is missing. Start the agent to use it, or restore another --backup into an empty directory`,
     );
 };
 

@@ -1,5 +1,6 @@
 /** What `shoal init --from` asks of the agent program, and what that prints and keeps. */
 import type { TargetAddress } from './backup-target.ts';
+import type { CopyResult } from './copy-result.ts';
 
 /** Holds a `RestoreRequest` as JSON. Unlike an argument, the environment is hidden from other users. */
 export const restoreVariable = 'SHOAL_RESTORE_REQUEST';
@@ -32,8 +33,11 @@ export interface RestoreNote {
    * repaired  it disagreed with another record, or was in the middle of a change
    * changed   every restore changes it, because it belongs to the old hosts or could harm the old cluster
    * unavailable  a standby lacks something that it needs, such as a host with room or a network
+   * access    somebody gains or loses access
    */
-  readonly kind: 'damaged' | 'missing' | 'repaired' | 'changed' | 'unavailable';
+  readonly kind: 'damaged' | 'missing' | 'repaired' | 'changed' | 'unavailable' | 'access';
+  /** It is missing because it had no data, or because the backup was not meant to hold it. The restore is still complete. */
+  readonly isLeftOut?: true;
   /** Such as `server` or `port`. */
   readonly type: string;
   readonly id: string;
@@ -50,4 +54,6 @@ export interface RestoreReport {
   /** Of the chunks that arrive after the agent has started. */
   readonly dataBytes: number;
   readonly notes: readonly RestoreNote[];
+  /** Absent before 0.12.0. */
+  readonly result?: CopyResult;
 }

@@ -2,7 +2,9 @@
  * An agent while its standby is promoted. As for `init --from`, only the storage core is open on every host, so no API, sweeper
  * or collector sees the cloud before it is whole. One host empties the tables and restores the newest kept backup.
  */
+
 import { join } from 'node:path';
+import { briefResult } from '../../proto/copy-result.ts';
 import { asShoalError } from '../../proto/error.ts';
 import { type ShownStandby, standbyRoutes } from '../../proto/rest/cluster/standby.ts';
 import { clusterRoutes } from '../../proto/rest/cluster.ts';
@@ -33,9 +35,9 @@ import { startReconciler } from '../runtime/reconciler.ts';
 import { reopened } from '../table/reopened.ts';
 import type { Core } from './core.ts';
 import { openVolumeDisks } from './disks.ts';
-import { writeJson } from './found-cluster.ts';
 import { unmarkImporting } from './promotion-mark.ts';
 import { applySettings, withheldHere } from './restore-host.ts';
+import { fileReport } from './restore-report.ts';
 import { openStandbyStore, type StandbyStore } from './standby.ts';
 
 const periodMs = secondMs / 4;
@@ -94,11 +96,11 @@ const importBackup = async (
     },
   );
   const { settings, ...restored } = await runRestore(runtime, source, { kind: 'cloud' }, destination);
-  const report = { ...restored.report, notes: [...(state.forecast ?? []), ...restored.report.notes] };
   await pending.changeSource((origin) => origin && { ...origin, lineage: manifest.lineage, role });
   await fence.guard(applySettings)(core, settings);
   const file = join(core.directory, restoreReportFile);
-  await writeJson(core, file, report);
+  const notes = [...(state.forecast ?? []), ...restored.report.notes];
+  const report = await fileReport(core, { ...restored.report, notes });
   await claim.change({
     ...nextPhase(state, 'promoted'),
     siteRows: [],
@@ -110,6 +112,7 @@ const importBackup = async (
       atMs: Math.max(runtime.clock.wallMs(), (state.deadEnd?.atMs ?? 0) + 1),
       report: `${reportText(report)}\nThis report: ${file} on ${core.config.name}`,
       isDamaged: report.notes.some(({ kind }) => kind === 'damaged'),
+      result: briefResult(report.result),
     },
   });
 };

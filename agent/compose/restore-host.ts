@@ -9,7 +9,6 @@ import {
   type RestoreNote,
   type RestoreReport,
   type RestoreRequest,
-  restoreReportFile,
   withheldSettingsFile,
 } from '../../proto/restore.ts';
 import { restoredRole } from '../backup/archive/lineage.ts';
@@ -39,6 +38,7 @@ import {
 } from './found-cluster.ts';
 import { type ClusterHost, clientCloudOf, describeHost } from './host.ts';
 import type { HostConfig, HostOptions } from './host-config.ts';
+import { fileReport } from './restore-report.ts';
 import { openRestoredData } from './restored-data.ts';
 import { retryUntilDone } from './retry.ts';
 
@@ -51,7 +51,7 @@ interface Backup {
 export interface RestoredHost {
   readonly host: ClusterHost;
   readonly credentials: string;
-  readonly report: RestoreReport;
+  readonly report: Required<RestoreReport>;
 }
 
 /** Settings of a backup that must not apply to this cluster, with the reasons. */
@@ -84,7 +84,7 @@ const fill = async (
   if (!(await archive.hold(manifest, holderOf(core.cluster.clusterId)))) {
     const text =
       'The target cannot be written, so nothing keeps the old cluster from pruning it before its data has arrived.';
-    notes.push({ kind: 'missing', type: 'backup', id: manifest.id, name: null, text });
+    notes.push({ kind: 'missing', isLeftOut: true, type: 'backup', id: manifest.id, name: null, text });
   }
   const source = openSource(archive, manifest, directly);
   const destination = emptyCluster(
@@ -105,8 +105,7 @@ const fill = async (
     await adminLogin(core, await openIdentityParts(core), 'shoal init --from', notes),
     core.machine.files,
   );
-  const whole = { ...report, notes: [...notes, ...report.notes] };
-  await writeJson(core, join(directory, restoreReportFile), whole);
+  const whole = await fileReport(core, { ...report, notes: [...notes, ...report.notes] });
   return { host: describeHost(config), credentials, report: whole };
 };
 

@@ -67,6 +67,11 @@ export class RestoreDraft {
   note(kind: RestoreNote['kind'], type: string, { id, name }: Named, text: string): void {
     this.notes.push({ kind, type, id, name: name || null, text });
   }
+
+  /** For what had no data, or no backup is meant to hold. Other things that are missing make the restore fail. */
+  leaveOut(type: string, { id, name }: Named, text: string): void {
+    this.notes.push({ kind: 'missing', isLeftOut: true, type, id, name: name || null, text });
+  }
 }
 
 interface Named {

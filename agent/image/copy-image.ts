@@ -1,4 +1,5 @@
 /** A new image from a saved one. It is created and filled like any other, so its quota and format are checked. */
+import { missingNote } from '../../proto/copy-result.ts';
 import { hasCode, ShoalError } from '../../proto/error.ts';
 import { readSavedContent } from '../chunk/content/saved-content.ts';
 import { contentLength } from '../chunk/port.ts';
@@ -70,7 +71,7 @@ export const copyImage = (
     .filter(({ partitionKey, sortKey }) => manifestBlobKey(partitionKey, sortKey) === key)
     .map(({ row }) => (row as ManifestRow).content);
   if (pages.reduce((sum, page) => sum + contentLength(page), 0) !== data.bytes)
-    return 'The backup has only a part of its data.';
+    return missingNote('The backup has only a part of its data.');
 
   return async (id, notes, readChunk) => {
     const properties = Object.fromEntries(

@@ -21,7 +21,7 @@ const withoutWork = (draft: RestoreDraft, image: ImageRow): ImageRow => {
   const { garbage: _, ...row } = { ...image, upload: null, importing: null, preparing: null, staged: null };
   const hasData = row.status === 'active' || row.status === 'deactivated';
   if (row.status !== 'queued' && !hasData)
-    draft.note('missing', 'image', row, 'Its upload or import had not ended. It is queued, without data.');
+    draft.leaveOut('image', row, 'Its upload or import had not ended. It is queued, without data.');
   const ended = runningTask(row)
     ? changeTask(row, { status: 'failure', message: 'The cloud was restored from a backup.' })
     : row;
@@ -53,8 +53,7 @@ export const imageRepair = (draft: RestoreDraft, contents: ImageContent[]): Repa
       return retire(image.id);
     }
     if (key === undefined && image.data)
-      draft.note(
-        'missing',
+      draft.leaveOut(
         'image',
         image,
         'Its data is only in a store outside the cluster, and is read from there.',

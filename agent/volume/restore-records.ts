@@ -43,7 +43,9 @@ const attachmentFor = (draft: RestoreDraft, volume: VolumeRecord, facts: VolumeF
 const restoredVolume = (draft: RestoreDraft, volume: VolumeRecord, facts: VolumeFacts): VolumeRecord => {
   const disk = facts.diskOf(volume.id);
   if (!disk) {
-    draft.note('missing', 'volume', volume, 'The backup has none of its data. It is in error.');
+    const text = 'The backup has none of its data. It is in error.';
+    if (volume.diskId && volume.state !== 'deleting') draft.note('missing', 'volume', volume, text);
+    else draft.leaveOut('volume', volume, text);
     return { ...volume, state: 'error', diskId: null, attachment: null, transfer: null };
   }
   const isInterrupted = volume.state !== null && !volume.state.startsWith('error');
@@ -68,7 +70,7 @@ const restoredBackup = (draft: RestoreDraft, backup: BackupRecord, isUsable: boo
   if (isUsable) return { ...backup, status: 'available' };
   if (backup.status === 'error') return { ...backup, archive: null, parentId: null };
   const failReason = `The backup of the cloud lacks its objects, in the container ${backup.container}.`;
-  draft.note('missing', 'volume backup', backup, `${failReason} It is in error.`);
+  draft.leaveOut('volume backup', backup, `${failReason} It is in error.`);
   return { ...backup, status: 'error', failReason, archive: null, parentId: null };
 };
 
@@ -85,7 +87,10 @@ export const volumeRepairs = (draft: RestoreDraft, facts: VolumeFacts): Repair[]
     repair(snapshots, {
       prepare(snapshot) {
         const ref = facts.refOf(snapshot.id) ?? null;
-        const note = (text: string): void => draft.note('missing', 'snapshot', snapshot, text);
+        const note = (text: string): void =>
+          snapshot.ref
+            ? draft.note('missing', 'snapshot', snapshot, text)
+            : draft.leaveOut('snapshot', snapshot, text);
         if (!ref && !volumeIds.has(snapshot.volumeId))
           return void note('Dropped, because the backup has neither its data nor its volume.');
         if (!ref && snapshot.status !== 'error') note('The backup has none of its data. It is in error.');

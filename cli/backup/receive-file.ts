@@ -17,19 +17,23 @@ export const receive = async (
   ask: Ask,
   write: (bytes: Uint8Array, endBytes: number, sizeBytes: number) => Promise<unknown>,
   tell: (note: string) => void = say,
-): Promise<{ readonly entries: FolderEntry[]; readonly sizeBytes: number }> => {
+): Promise<{ readonly entries: FolderEntry[]; readonly sizeBytes: number; readonly notes: string[] }> => {
   const leave = new AbortController();
   const entries: FolderEntry[] = [];
+  const notes: string[] = [];
   let sizeBytes = 0;
   try {
     const next = frameReader<FileMessage>('download', await ask(leave.signal));
     for (let frame = await next(); !('end' in frame); frame = await next()) {
-      if ('note' in frame) tell(frame.note);
+      if ('note' in frame) {
+        tell(frame.note);
+        notes.push(frame.note);
+      }
       if ('entry' in frame) entries.push(frame.entry);
       if ('file' in frame) sizeBytes = frame.file.sizeBytes;
       if ('bytes' in frame) await write(frame.bytes, frame.offset + frame.bytes.length, sizeBytes);
     }
-    return { entries, sizeBytes };
+    return { entries, sizeBytes, notes };
   } finally {
     leave.abort();
   }

@@ -2,6 +2,7 @@
 
 import type { Command } from 'commander';
 import { pollUntil } from '../../proto/client/wait.ts';
+import { resultLines } from '../../proto/copy-result.ts';
 import { type ErrorCode, errorTable, ShoalError } from '../../proto/error.ts';
 import type {
   BackupChoice,
@@ -9,6 +10,7 @@ import type {
   RestoreKind,
   ShownRestore,
 } from '../../proto/rest/cluster/backup-restore.ts';
+import { restoreResult } from '../../proto/restore-result.ts';
 import { bytes, type Column, printList, printOne, say } from '../output.ts';
 import { reconnecting, type Wait, waitOption } from '../wait.ts';
 import { getsFile } from './get-file.ts';
@@ -54,10 +56,9 @@ const title = ({ id, kind, name, as, sealedAs, backup, backupAtMs }: ShownRestor
   `${sealedAs === 'fork' ? `Fork "${as}", restore` : 'Restore'} ${id} of ${kind} "${name}"${backup && ` from backup ${backup}`} (${time(backupAtMs)})`;
 
 const printText = (restore: ShownRestore): void => {
-  const { items = [], warnings, endedAtMs, status, error } = restore;
+  const { items = [], warnings, endedAtMs, status } = restore;
   if (items.length > 0) printList('table', items, itemColumns);
-  for (const { kind, name, id, notes } of items)
-    for (const note of notes) if (note !== error?.message) say(`${kind} ${name || id}: ${note}`);
+  for (const line of resultLines(restoreResult(restore))) say(line);
   for (const warning of warnings) say(`Warning: ${warning}`);
   say(`${title(restore)}: ${endedAtMs === null ? progressText(restore) : status}`);
 };
@@ -88,15 +89,16 @@ export const finish = async (
   const { format } = settingsOf(command);
   if (format === 'json') printOne(format, shown);
   else printText(shown);
-  if (wait === undefined && shown.error && format !== 'json') say(shown.error.message);
-  if (wait === undefined || shown.status === 'succeeded') return;
+  if (wait === undefined || restoreResult(shown).isComplete) return;
   const code = shown.error && shown.error.code in errorTable ? (shown.error.code as ErrorCode) : 'ABORTED';
   const why =
     shown.status === 'cancelled'
       ? 'The restore was cancelled'
       : shown.items?.some(({ kind }) => kind === 'object')
         ? 'Some objects are not restored. Another backup may have them'
-        : 'Some items have failed. Run the command again to retry them';
+        : shown.items?.some(({ status }) => status === 'failed')
+          ? 'Some items have failed. Run the command again to retry them'
+          : 'The restore is incomplete, because its backup is. Another backup may have what is missing';
   throw new ShoalError(code, shown.error?.message ?? why);
 };
 
@@ -146,9 +148,12 @@ const contents = async (options: Record<string, unknown>, command: Command): Pro
     { title: 'PROJECT', value: (item) => item.projectId },
   ]);
   say(answer.backups.length === 0 ? 'There is no backup.' : 'Backups (* is the one that is listed):');
-  for (const { id, startedAtMs } of answer.backups)
-    say(`${id === answer.backup ? '*' : ' '} ${id}  ${time(startedAtMs)}`);
+  for (const { id, startedAtMs, isComplete } of answer.backups)
+    say(
+      `${id === answer.backup ? '*' : ' '} ${id}  ${time(startedAtMs)}${isComplete === false ? '  incomplete' : ''}`,
+    );
   for (const warning of answer.warnings) say(`Warning: ${warning}`);
+  for (const line of answer.result ? resultLines(answer.result) : []) say(line);
 };
 
 const list = async (_: unknown, command: Command): Promise<void> => {

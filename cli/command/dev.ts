@@ -11,7 +11,7 @@ import { caFileOf, httpsUrlOf } from '../dev/clouds-file.ts';
 import { closePublicBridge } from '../dev/public-bridge.ts';
 import { tryPublicBridge } from '../dev/public-network.ts';
 import { devClusterIn, ensureRehearsal, hostNamed, openRehearsal, type Rehearsal } from '../dev/rehearsal.ts';
-import { followOnceUp, restoreRehearsal } from '../dev/restore.ts';
+import { followOnceUp, requireWholeRestore, restoreRehearsal } from '../dev/restore.ts';
 import { bringUp } from '../dev/up.ts';
 import { healthOf, statusOf } from '../dev/watch.ts';
 import { printList } from '../output.ts';
@@ -130,7 +130,8 @@ export const devCommands = (program: Command): void => {
         if (request?.follows) await followOnceUp(rehearsal, request);
         await welcome(rehearsal);
       };
-      return options.detach ? start() : inForeground(rehearsal, start);
+      await (options.detach ? start() : inForeground(rehearsal, start));
+      if (options.detach && request && !request.follows) requireWholeRestore(rehearsal);
     },
   );
 

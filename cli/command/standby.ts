@@ -1,5 +1,7 @@
 /** shoal standby status|test|promote. */
+
 import type { Command } from 'commander';
+import { requireComplete } from '../../proto/copy-result.ts';
 import { isTransient, ShoalError } from '../../proto/error.ts';
 import type { ShownStandby } from '../../proto/rest/cluster/standby.ts';
 import { bytes, duration, printOne, say } from '../output.ts';
@@ -136,11 +138,10 @@ const promote = async (
     'This site now runs the cloud, and its servers are starting. It tells the first site and backs itself up, ' +
       'if it may write to the target. If not, "shoal health" says so.',
   );
-  if (standby.promoted?.isDamaged)
-    throw new ShoalError(
-      'DAMAGED',
-      'Only the intact part of the backup was restored. The report names the rest',
-    );
+  requireComplete(
+    standby.promoted?.result ?? { isComplete: !standby.promoted?.isDamaged },
+    'Only the intact part of the backup was restored. The report names the rest',
+  );
 };
 
 export const standbyCommands = (program: Command): void => {

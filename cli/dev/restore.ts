@@ -1,7 +1,9 @@
 /** shoal dev up --from and --follow: the first host is made before any agent is started or stopped. */
+
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { makeFolderSync } from '../../agent/base/durable-path.ts';
+import { requireComplete } from '../../proto/copy-result.ts';
 import { ShoalError } from '../../proto/error.ts';
 import {
   followedFile,
@@ -68,6 +70,16 @@ export const restoreRehearsal = async (
     if (!before) forgetRehearsal(rehearsal);
     throw error;
   }
+};
+
+/** Throws if the restore that has made this dev cluster was incomplete. */
+export const requireWholeRestore = (rehearsal: Rehearsal): void => {
+  const file = join(hostNamed(rehearsal, 'shoal-1').dataDir, restoreReportFile);
+  const { backupId, result = { isComplete: true } } = JSON.parse(readFileSync(file, 'utf8')) as RestoreReport;
+  requireComplete(
+    result,
+    `The dev cluster runs, but with only a part of backup ${backupId}. ${file} names what is missing`,
+  );
 };
 
 /** Once the hosts are up. Repeating the command that created a standby only starts it, also after its promotion. */

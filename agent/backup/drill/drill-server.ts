@@ -5,7 +5,10 @@
  *
  * Only the backup or the guest can fail a drill. Whatever else goes wrong postpones it.
  */
+
+import { briefResult, resultOf } from '../../../proto/copy-result.ts';
 import { hasCode, ShoalError } from '../../../proto/error.ts';
+import { copiedItem } from '../../../proto/restore-result.ts';
 import { dayMs, KiB, MiB, secondMs } from '../../../proto/units.ts';
 import { describeDevices, drillCheckOf, type Server } from '../../compute/port.ts';
 import { hideHostPaths } from '../../http/host-paths.ts';
@@ -159,6 +162,10 @@ export const drillServer = async (
     if (failure) return outcomeOf(failure);
     if (!restore || !item?.newId || restore.end?.status === 'cancelled')
       return postponed('Its restore was cancelled');
+    // An item that has failed may only have lacked room.
+    const made = (await records.itemsOf(restoreId)).filter(({ status }) => status !== 'failed');
+    const { isComplete, missing } = briefResult(resultOf(made.map(copiedItem)));
+    if (!isComplete) return result('failed', `The backup is incomplete. ${missing.join(' ')}`);
     const found = await checkGuest(target, server, item.newId, restore);
     const devices = describeDevices(server.flavor);
     const checked = devices

@@ -91,7 +91,7 @@ export const openDrills = (
         action: 'backup.drilled',
         target: job.serverId,
         outcome: outcome.status === 'failed' ? 'failed' : 'done',
-        detail: { status: outcome.status, backup: outcome.backup },
+        detail: { status: outcome.status, backup: outcome.backup, reason: outcome.reason },
       });
     const id = drillId(job);
     return async (tx) =>

@@ -1,10 +1,12 @@
 /** What the newest backup at a target has of a server, and whether the cluster can store a copy of that. */
+
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import { type Server, volumesOf } from '../../compute/port.ts';
 import type { Manifest } from '../archive/port.ts';
 import type { ServerItem } from '../items.ts';
 import type { Target } from '../port.ts';
 import { openSource } from '../restore/source/archive-source.ts';
+import { findGap } from '../restore/source/gaps.ts';
 import { readItem } from '../restore/source/saved-item.ts';
 import { findEntry } from '../restore/source/source.ts';
 import { once } from '../restore/source/target-error.ts';
@@ -12,7 +14,7 @@ import { storedBytes } from '../run/chunk-sender.ts';
 import type { DrillParts } from './parts.ts';
 
 /**
- * Throws TargetError, DAMAGED, and NOT_FOUND if the backup lacks the server. `id` is the newest by the cluster's own record: in the
+ * Throws TargetError, DAMAGED, and NOT_FOUND if the server is newer than the backup. `id` is the newest by the cluster's own record: in the
  * target's listing, an older backup would stand in for one that is lost.
  */
 export const surveyBackup = async (
@@ -33,6 +35,8 @@ export const surveyBackup = async (
   );
   const entries = await openSource(archive, manifest, once, signal).entries(server.projectId);
   const entry = findEntry(entries, 'server', server.id);
+  if (findGap(manifest, 'server', server.id, server.projectId))
+    throw new ShoalError('DAMAGED', 'The newest backup is incomplete: it could not capture the server');
   if (!entry) throw new ShoalError('NOT_FOUND', 'The newest backup does not have the server');
   const item = await readItem<ServerItem>(entry);
   const volumes = volumesOf(item.server.record).flatMap(({ volumeId, role }) => {

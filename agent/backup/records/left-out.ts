@@ -76,6 +76,6 @@ export const noteLeftOut = (draft: RestoreDraft, remark = ''): void => {
   );
   for (const { partitionKey: kind, sortKey: id, row } of rows) {
     const [type, text] = texts[kind] ?? [kind, 'No backup has it.'];
-    draft.note('missing', type, { id, name: row || (names.get(id) ?? null) }, `${text}${remark}`);
+    draft.leaveOut(type, { id, name: row || (names.get(id) ?? null) }, `${text}${remark}`);
   }
 };

@@ -100,8 +100,7 @@ const noteOwnLosses = async (
     const { table, partitionKey, sortKey: id, row } = saved;
     if (table === leftOutTable && partitionKey.endsWith('points')) draft.set(table, partitionKey, id, row);
     else if (table !== bucketListTable && isResource(saved) && !comesBack(saved))
-      draft.note(
-        'missing',
+      draft.leaveOut(
         table.replace(/.*\./, ''),
         { id, name: (row as { name: string | null }).name },
         'Only this site has it, and the promotion deletes it.',

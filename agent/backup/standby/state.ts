@@ -5,6 +5,7 @@
  *
  * One host at a time does the work. Its claim is the epoch, which each new worker and each new phase raises.
  */
+import type { CopyResult } from '../../../proto/copy-result.ts';
 import { ShoalError } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import type { RestoreNote } from '../../../proto/restore.ts';
@@ -81,7 +82,12 @@ export interface StandbyState extends Followed {
   readonly siteRows: readonly SavedRow[];
   /** Counts those that have ended. */
   readonly promotions: number;
-  readonly promoted: { readonly atMs: number; readonly report: string; readonly isDamaged: boolean } | null;
+  readonly promoted: {
+    readonly atMs: number;
+    readonly report: string;
+    readonly isDamaged: boolean;
+    readonly result?: CopyResult;
+  } | null;
   /** What `promoted` was when the site began to follow again. */
   readonly promotedBefore?: StandbyState['promoted'];
 }

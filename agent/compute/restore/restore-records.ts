@@ -39,7 +39,7 @@ const restoreServers = (draft: RestoreDraft, facts: ComputeFacts): RestoredServe
     const capture = facts.captureOf(id);
     if (latest.wanted === 'deleted') return [];
     if (latest.vmState === 'building' && !capture) {
-      draft.note('missing', 'server', latest, 'Dropped, because it was still being built.');
+      draft.leaveOut('server', latest, 'Dropped, because it was still being built.');
       return [];
     }
     // Without a ledger, a server counts against the quota only if it needs no admission.
@@ -62,7 +62,9 @@ const restoreServers = (draft: RestoreDraft, facts: ComputeFacts): RestoredServe
     });
     const { server, notes } = restored;
     for (const disk of server.disks ?? []) if (disk.storage === 'volume') takenVolumes.add(disk.volumeId);
-    for (const [kind, text] of notes) draft.note(kind, 'server', server, text);
+    for (const [kind, text] of notes)
+      if (kind === 'left out') draft.leaveOut('server', server, text);
+      else draft.note(kind, 'server', server, text);
     draft.set('server', projectId, id, server);
     draft.set(indexTable, indexPartition(id), id, { projectId });
     if (capture?.firmware && hasFirmware(capture.firmware))

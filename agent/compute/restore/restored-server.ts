@@ -28,7 +28,7 @@ export interface RestoredServer {
   readonly server: Server;
   /** By the id of each replicated disk to create: the id that its content has in the backup. */
   readonly adopted: ReadonlyMap<string, string>;
-  readonly notes: readonly (readonly [kind: 'missing' | 'repaired' | 'changed', text: string])[];
+  readonly notes: readonly (readonly [kind: 'missing' | 'left out' | 'repaired' | 'changed', text: string])[];
 }
 
 const withoutWork = (seen: Server): Server => {
@@ -120,7 +120,7 @@ export const restoredServer = (saved: Server, sources: ServerSources): RestoredS
     notes.push(['changed', 'Its local disks are now replicated disks.']);
   if (saved.mode === 'rescued') notes.push(['changed', 'It is no longer rescued.']);
   if (saved.mode === 'suspended' || saved.wanted === 'paused')
-    notes.push(['missing', 'A backup holds no memory, so it is stopped.']);
+    notes.push(['left out', 'A backup holds no memory, so it is stopped.']);
 
   const mode = saved.mode === 'shelved' ? saved.mode : undefined;
   const runs = wasRunning(saved) && !sources.keepsStopped;

@@ -46,15 +46,31 @@ const NewFork = Type.Object(
 );
 export type NewFork = Static<typeof NewFork>;
 
+const Lines = Type.Array(Type.String());
+
+/** See `proto/copy-result.ts`. An agent before 0.12.0 gives none. */
+export const Result = Type.Optional(
+  Type.Object({
+    isComplete: Type.Boolean(),
+    whole: Type.Record(Type.String(), Type.Number()),
+    missing: Lines,
+    changed: Lines,
+    access: Lines,
+  }),
+);
+
 const BackupContents = Type.Object({
-  /** All that the caller may restore from, newest first. */
-  backups: Type.Array(Type.Object({ id: Type.String(), startedAtMs: Type.Number() })),
+  /** All that the caller may restore from, newest first. `isComplete` is for the project, if there is one. */
+  backups: Type.Array(
+    Type.Object({ id: Type.String(), startedAtMs: Type.Number(), isComplete: Type.Optional(Type.Boolean()) }),
+  ),
   /** The one that `items` are of. */
   backup: Text,
   items: Type.Array(
     Type.Object({ kind: ItemKind, id: Type.String(), name: Type.String(), projectId: Type.String() }),
   ),
   warnings: Type.Array(Type.String()),
+  result: Result,
 });
 
 const RestoredItem = Type.Object({
@@ -83,7 +99,7 @@ const ShownRestore = Type.Object({
   /** Empty for a fork that reads no backup. */
   backup: Type.String(),
   backupAtMs: Type.Number(),
-  /** incomplete: some items of a project, or objects of a bucket, have failed. */
+  /** incomplete: something is missing, because it has failed or the backup lacks it. */
   status: Type.Enum(['queued', 'running', 'succeeded', 'incomplete', 'failed', 'cancelled']),
   startedAtMs: Type.Number(),
   endedAtMs: Type.Union([Type.Number(), Type.Null()]),
@@ -101,6 +117,7 @@ const ShownRestore = Type.Object({
   warnings: Type.Array(Type.String()),
   /** Not in lists. */
   items: Type.Optional(Type.Array(RestoredItem)),
+  result: Result,
 });
 export type ShownRestore = Static<typeof ShownRestore>;
 

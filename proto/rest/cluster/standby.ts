@@ -1,6 +1,8 @@
 /** A standby site: how far behind it is, and its promotion. */
+
 import { type Static, Type } from 'typebox';
 import { route } from '../route.ts';
+import { Result } from './backup-restore.ts';
 
 const Text = Type.Union([Type.String(), Type.Null()]);
 
@@ -37,7 +39,7 @@ const ShownStandby = Type.Object({
   isPaused: Type.Optional(Type.Boolean()),
   warnings: Warnings,
   promoted: Type.Union([
-    Type.Object({ atMs: Type.Number(), report: Type.String(), isDamaged: Type.Boolean() }),
+    Type.Object({ atMs: Type.Number(), report: Type.String(), isDamaged: Type.Boolean(), result: Result }),
     Type.Null(),
   ]),
 });

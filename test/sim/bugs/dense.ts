@@ -52,6 +52,18 @@ export const denseBugs: Record<string, Bug> = {
     focus: { ...short, hostCount: 3, operations: 40, actions: /updateServer/, faults: ['lost host'] },
     seen: /the fault "lost host"/,
   },
+  "a project's restore that succeeds without one of its servers": {
+    file: 'agent/backup/restore/running/attempt-plan.ts',
+    sound: 'resultOf(items.map(copiedItem)).isComplete',
+    broken: "items.every(({ status }) => status !== 'failed')",
+    focus: {
+      ...short,
+      operations: 40,
+      actions: /compute createServer|startBackupRuns/,
+      faults: ['disks away'],
+    },
+    seen: /the project does not say/,
+  },
   'a hand-over that waits for no accepted work': {
     file: 'agent/backup/site/hand-over.ts',
     sound: 'writers.unfinished(isLate)',

@@ -1,21 +1,15 @@
 /** The few faults of the scenario. Each comes between two actions, and the model says what it may change. */
+
 import { secondMs } from '../../../proto/units.ts';
 import { harm } from '../whole/faults.ts';
 import { failoverMs } from '../whole/laws/status.ts';
-import { admin, isOk } from '../whole/site.ts';
 import { cluster, compute } from '../whole/tenants.ts';
 import { noteBackup } from './areas/backups.ts';
 import { isLocal } from './areas/machines.ts';
 import { boots, hostField, isCalm, mayBoot, moves } from './areas/server-states.ts';
 import { differs, idsOf } from './compare.ts';
-import { copyName, deleteCopies, deleteProject, newProject, untilEnded } from './copies.ts';
 import { eventually } from './observer.ts';
-
-/** Faults of the product that are known. Their checks run only in a scenario with `checksKnownFaults`. */
-const knownFaults = {
-  contents: '`shoal backup contents` does not mark an incomplete backup',
-  project: "A project's restore succeeds although the backup lacks one of its servers",
-};
+import { readers } from './readers.ts';
 
 const serversOn = ({ model }, { name }) => model.where('server', hostField, name);
 const takesServers = ({ state, vitals }) =>
@@ -49,46 +43,6 @@ const briefly = (kind: string) => async (turn) => {
   await untilUp(turn);
 };
 
-/** By reader: whether it says that the backup lacks the server. */
-const readers = {
-  run: async (_turn, { $run }, server) => JSON.stringify($run.problems).includes(server.name),
-  list: async ({ read }, { id, $target }) =>
-    (await read(`${cluster}/backup/targets/${$target}/backups`)).backups.find((each) => each.id === id)
-      .warnings.length > 0,
-  health: async ({ cloud }) =>
-    (await cloud.site.health()).details.some(({ code }) => code.startsWith('BACKUP_')),
-  async server(turn, { id }, server) {
-    const answer = await turn.cloud.site.call(admin, 'POST', `${cluster}/restores`, {
-      kind: 'server',
-      name: server.id,
-      backup: id,
-      as: copyName(turn),
-    });
-    const restore = isOk(answer) && (await untilEnded(turn, answer.json));
-    if (restore) await deleteCopies(turn, restore);
-    return /incomplete|earlier backup|lacks/.test(restore ? JSON.stringify(restore) : answer.text);
-  },
-  contents: async ({ read }, { id }) =>
-    (await read(`${cluster}/backup-contents?backup=${id}`)).warnings.length > 0,
-  async project(turn, { id }, server) {
-    const into = await newProject(turn);
-    const restore = await untilEnded(
-      turn,
-      await turn.must('POST', `${cluster}/restores`, {
-        kind: 'project',
-        name: server.$project,
-        backup: id,
-        into,
-      }),
-    );
-    await deleteProject(turn, into);
-    return (
-      restore.status !== 'succeeded' ||
-      restore.items.some((item) => item.id === server.id && item.notes.length > 0)
-    );
-  },
-};
-
 /** Resolves with the check of the readers, for when the fault has ended. */
 const backUpWithout = async (turn, server) => {
   const { runs } = await turn.must('POST', `${cluster}/backup-runs`, {});
@@ -97,11 +51,10 @@ const backUpWithout = async (turn, server) => {
   turn.cloud.world.fault('incomplete backup');
   return async () => {
     for (const [name, says] of Object.entries(readers))
-      if (turn.checksKnownFaults || !(name in knownFaults))
-        turn.judge(
-          !(await says(turn, backup, server)) &&
-            `the ${name} does not say that backup ${backup.id} lacks server ${server.id}`,
-        );
+      turn.judge(
+        !(await says(turn, backup, server)) &&
+          `the ${name} does not say that backup ${backup.id} lacks server ${server.id}`,
+      );
   };
 };
 

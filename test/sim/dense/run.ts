@@ -78,7 +78,6 @@ export const startRun = async (cloud: Cloud, random: Prng, hostCount: number, fo
     reach,
     observer: newObserver(model, laws),
     counter: { value: 0 },
-    checksKnownFaults: focus.checksKnownFaults,
   };
   const usedFaults =
     focus.faults ?? Object.keys(faults).filter((name) => name === 'lost host' || random.chance(faultShare));

@@ -14,7 +14,6 @@ export interface Focus {
   readonly actions?: RegExp;
   readonly faults?: readonly string[];
   readonly handsOver?: boolean;
-  readonly checksKnownFaults?: boolean;
 }
 
 /** By the number of hosts, so that all runs cost about the same. */

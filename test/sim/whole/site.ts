@@ -1,7 +1,9 @@
 /** A cluster of simulated hosts, made by `init` and `join`, and the calls that its users and its operator send. */
+
 import { followHost } from '../../../agent/compose/follow-host.ts';
 import { initHost } from '../../../agent/compose/host.ts';
 import { joinHost } from '../../../agent/compose/join-host.ts';
+import { restoreHost } from '../../../agent/compose/restore-host.ts';
 import { minuteMs } from '../../../proto/units.ts';
 import { type Box, dataDirectory, newBox } from './box.ts';
 import { type Cloud, check } from './cloud.ts';
@@ -130,6 +132,15 @@ export const newSite = (cloud: Cloud, name: string) => {
         `the start of ${box.name}`,
         async () => (await site.operate('GET', '/ping')).json?.ready,
       );
+    },
+    /** `shoal init --from --drill`, on a host whose agent never starts. Resolves with the report. */
+    async tryRestore(request) {
+      const box = newHost({});
+      const { report } = await box.run((own) => {
+        box.isRetired = true;
+        return restoreHost(own, optionsOf(box, {}), { ...request, keepsStopped: true, isDrill: true });
+      });
+      return report;
     },
     /** Goes on until the host has joined. */
     async join(shape = {}) {

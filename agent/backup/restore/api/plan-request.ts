@@ -57,7 +57,7 @@ export const planRequest = async (parts: RestoreParts, call: Call, body: NewRest
     kind === 'project' && !isAdmin ? { ...body, project: body.project ?? name } : body,
   );
   const candidates = await listCandidates(parts, body, call.signal);
-  const { subject, manifest, targetId, archive } = await findSubject(candidates, body.backup, {
+  const { subject, manifest, targetId, archive, warnings } = await findSubject(candidates, body.backup, {
     kind,
     name,
     projectId: ownerId,
@@ -80,7 +80,7 @@ export const planRequest = async (parts: RestoreParts, call: Call, body: NewRest
     choices,
     backup: { targetId, clusterId: manifest.clusterId, id: manifest.id, atMs: manifest.startedAtMs },
     // The project's members read them.
-    warnings: body.backup === undefined ? warningsOf(candidates, false) : [],
+    warnings: body.backup === undefined ? [...warningsOf(candidates, false), ...warnings] : [],
     end: null,
   };
   const open = await findEqual(parts.records.store.reader(), restore);

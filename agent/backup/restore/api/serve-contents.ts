@@ -1,4 +1,6 @@
 /** The API that lists what a backup holds, and gives one file or object of it. */
+
+import { type CopyResult, missingNote, resultOf } from '../../../../proto/copy-result.ts';
 import { ShoalError } from '../../../../proto/error.ts';
 import { type BackupChoice, backupRestoreRoutes } from '../../../../proto/rest/cluster/backup-restore.ts';
 import { savedFileRoutes } from '../../../../proto/rest/cluster/saved-file.ts';
@@ -8,12 +10,30 @@ import type { FilePiece } from '../../../rewind/port.ts';
 import { readSaved } from '../files/read-saved.ts';
 import type { RestoreParts } from '../running/parts.ts';
 import { findSubject, holdingServer, listCandidates, narrow, warningsOf } from '../source/find-backup.ts';
+import { type Gap, gapTexts, parseGap } from '../source/gaps.ts';
+import type { Entry, Source } from '../source/source.ts';
 import { ownerFor, requireRole } from './authority.ts';
 import type { Lookups } from './lookups.ts';
+
+const contentsResult = (
+  { manifest }: Source,
+  items: readonly Pick<Entry, 'kind' | 'id' | 'projectId'>[],
+  projectId: string | undefined,
+  isAdmin: boolean,
+): CopyResult => {
+  const keyOf = (item: Pick<Gap, 'kind' | 'id' | 'projectId'>): string =>
+    `${item.projectId}/${item.kind}/${item.id}`;
+  const missed = new Set(manifest.warnings.flatMap((text) => parseGap(text) ?? []).map(keyOf));
+  return resultOf([
+    ...items.flatMap((item) => (missed.has(keyOf(item)) ? [] : { countsAs: item.kind, notes: [] })),
+    { notes: gapTexts(manifest, projectId, isAdmin).map(missingNote) },
+  ]);
+};
 
 export const serveContents = (parts: RestoreParts, http: Api, { lookUp, rethrow }: Lookups): void => {
   http.serve(backupRestoreRoutes.listBackupContents, async (call) => {
     requireRole(call, 'project');
+    const { isAdmin } = call.caller;
     const choice: BackupChoice = Object.fromEntries(call.query);
     const projectId = await ownerFor(parts, call, choice);
     return lookUp(call, async () => {
@@ -25,15 +45,19 @@ export const serveContents = (parts: RestoreParts, http: Api, { lookUp, rethrow 
         kind === 'records' || kind === 'snapshot' ? [] : { kind, id, name, projectId },
       );
       // Those that a standby has fetched are at the target too.
-      const starts = new Map(candidates.all.map(({ manifest }) => [manifest.id, manifest.startedAtMs]));
-      const backups = [...starts].map(([id, startedAtMs]) => ({ id, startedAtMs }));
+      const manifests = new Map(candidates.all.map(({ manifest }) => [manifest.id, manifest]));
+      const backups = [...manifests.values()].map((manifest) => ({
+        id: manifest.id,
+        startedAtMs: manifest.startedAtMs,
+        isComplete: gapTexts(manifest, projectId, isAdmin).length === 0,
+      }));
+      const result = source && contentsResult(source, items, projectId, isAdmin);
+      const warnings = [
+        ...warningsOf(candidates, isAdmin),
+        ...(result?.isComplete === false ? [`Backup ${source?.manifest.id} is incomplete.`] : []),
+      ];
       return {
-        body: {
-          backups,
-          backup: source?.manifest.id ?? null,
-          items,
-          warnings: warningsOf(candidates, call.caller.isAdmin),
-        },
+        body: { backups, backup: source?.manifest.id ?? null, items, warnings, ...(result && { result }) },
       };
     });
   });
@@ -46,7 +70,7 @@ export const serveContents = (parts: RestoreParts, http: Api, { lookUp, rethrow 
       throw new ShoalError('BAD_REQUEST', 'A bucket has no file systems');
     const projectId = await ownerFor(parts, call, body);
     const candidates = await lookUp(call, () => listCandidates(parts, body, signal));
-    const { source, subject } = await lookUp(call, () =>
+    const { source, subject, warnings } = await lookUp(call, () =>
       findSubject(candidates, body.backup, { kind, name, projectId }),
     );
     const { id, startedAtMs } = source.manifest;
@@ -58,7 +82,7 @@ export const serveContents = (parts: RestoreParts, http: Api, { lookUp, rethrow 
     );
     async function* pieces(): AsyncGenerator<FilePiece> {
       if (body.backup === undefined)
-        for (const note of warningsOf(candidates, caller.isAdmin)) yield { note };
+        for (const note of [...warningsOf(candidates, caller.isAdmin), ...warnings]) yield { note };
       try {
         yield* readSaved(parts, source, { ...subject, kind }, body, signal);
       } catch (error) {

@@ -7,33 +7,13 @@ import type { Api, Call } from '../../../http/frame.ts';
 import { oldestFirst } from '../../../table/transaction/collection.ts';
 import type { RestoreParts } from '../running/parts.ts';
 import { enqueue, forgetOld } from '../running/queue.ts';
-import { cancel, type Job, jobs, listedIn, type Restore, restores } from '../running/records.ts';
-import { failureText } from '../source/target-error.ts';
+import { cancel, jobs, listedIn, type Restore, restores } from '../running/records.ts';
+import { listedRestore, shownRestore } from '../running/shown-restore.ts';
 import { requireRole } from './authority.ts';
 import { openLookups } from './lookups.ts';
 import { startFork } from './plan-fork.ts';
 import { checkName, checkNewName, planRequest } from './plan-request.ts';
 import { serveContents } from './serve-contents.ts';
-
-const view = (restore: Restore, job: Job | undefined, isAdmin: boolean): ShownRestore => {
-  const { id, kind, subject, as, projectId, backup, end } = restore;
-  return {
-    id,
-    kind,
-    name: subject.name || subject.id,
-    as,
-    ...(restore.sealed && { sealedAs: restore.sealed.purpose }),
-    projectId,
-    backup: backup.id,
-    backupAtMs: backup.atMs,
-    status: end?.status ?? (job?.attemptCount === 0 ? 'queued' : 'running'),
-    startedAtMs: restore.createdAtMs,
-    endedAtMs: end?.atMs ?? null,
-    progress: (!end && job?.progress) || null,
-    error: end?.failure ? { code: end.failure.code, message: failureText(end.failure, isAdmin) } : null,
-    warnings: [...restore.warnings],
-  };
-};
 
 export const serveRestores = (parts: RestoreParts, http: Api): void => {
   const { formats, records } = parts;
@@ -51,15 +31,8 @@ export const serveRestores = (parts: RestoreParts, http: Api): void => {
     { caller: { isAdmin } }: Call,
     restore: Restore,
   ): Promise<{ body: { restore: ShownRestore } }> => {
-    // What a sealed copy had restored went with it.
-    const isRemoved = restore.sealed && ['failed', 'cancelled'].includes(restore.end?.status ?? '');
-    const listed = (await records.itemsOf(restore.id)).filter(({ failure }) => failure || !isRemoved);
-    const items = listed.map(({ atMs: _, failure, ...item }) =>
-      failure ? { ...item, notes: [failureText(failure, isAdmin)] } : item,
-    );
-    return {
-      body: { restore: { ...view(restore, await jobs.get(store.reader(), restore.id), isAdmin), items } },
-    };
+    const [items, job] = [await records.itemsOf(restore.id), await jobs.get(store.reader(), restore.id)];
+    return { body: { restore: shownRestore(restore, job, items, isAdmin) } };
   };
 
   http.serve(backupRestoreRoutes.startRestore, async (call) => {
@@ -95,7 +68,7 @@ export const serveRestores = (parts: RestoreParts, http: Api): void => {
     const [{ isAdmin, projectId }, reader] = [call.caller, store.reader()];
     const found = await (isAdmin ? restores.all(reader) : restores.find(reader, 'project', projectId));
     const viewOf = async (restore: Restore): Promise<ShownRestore> =>
-      view(restore, restore.end ? undefined : await jobs.get(reader, restore.id), isAdmin);
+      listedRestore(restore, restore.end ? undefined : await jobs.get(reader, restore.id), isAdmin);
     return { body: { restores: await Promise.all(found.sort(oldestFirst).reverse().map(viewOf)) } };
   });
 

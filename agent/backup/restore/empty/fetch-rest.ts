@@ -5,6 +5,7 @@
 
 import { asShoalError, hasCode } from '../../../../proto/error.ts';
 import { type CheckResult, clusterFinding } from '../../../../proto/finding.ts';
+import { subjectOf } from '../../../../proto/restore-result.ts';
 import { hourMs, MiB, minuteMs, secondMs } from '../../../../proto/units.ts';
 import { mapLimit } from '../../../base/map-limit.ts';
 import type { Outside } from '../../../chunk/outside.ts';
@@ -23,7 +24,6 @@ import { skipDamage } from '../source/source.ts';
 import { directly } from '../source/target-error.ts';
 import type { BackupSource } from './outside-source.ts';
 import { damagedPartition, type PendingChunks, type RestoreSource } from './pending-chunks.ts';
-import { subjectOf } from './report-text.ts';
 
 const periodMs = 2 * secondMs;
 const pageRows = 16;

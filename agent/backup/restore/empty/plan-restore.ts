@@ -144,8 +144,7 @@ export const planRestore = async (
 
   for (const { partitionKey: projectId, sortKey: name } of draft.list(bucketListTable))
     if (!captured.hasBucket(projectId, name))
-      draft.note(
-        'missing',
+      draft.leaveOut(
         'bucket',
         { id: `${projectId}/${name}` },
         'It is not among the buckets that were backed up.',

@@ -1,23 +1,32 @@
 /** A restore's report for people. */
+
+import { printable } from '../../../../proto/copy-result.ts';
 import type { RestoreNote, RestoreReport } from '../../../../proto/restore.ts';
+import { isLoss, subjectOf } from '../../../../proto/restore-result.ts';
 import { MiB } from '../../../../proto/units.ts';
 
 /** Of each kind. The file has all. */
 const notesShownMax = 50;
 
-const titles: Readonly<Record<RestoreNote['kind'], string>> = {
+const titles: Readonly<Record<RestoreNote['kind'] | 'lost', string>> = {
   damaged: 'DAMAGED at the target',
+  lost: 'MISSING from the backup',
   missing: 'Not in the backup',
   unavailable: 'Not available at this site',
   repaired: 'Repaired',
   changed: 'Changed for the new cluster',
+  access: 'Access',
 };
 
-/** Tenants choose names, so control characters must not reach the terminal. */
-const printable = (text: string): string => text.replace(/\p{Cc}/gu, '?');
+const sectionOf = (note: RestoreNote): string =>
+  note.kind === 'missing' && isLoss(note) ? 'lost' : note.kind;
 
-export const subjectOf = ({ type, id, name }: RestoreNote): string =>
-  printable(`${type} ${name === null ? id : `${name} (${id})`}`);
+const extentOf = (notes: readonly RestoreNote[]): string =>
+  notes.some(({ kind }) => kind === 'damaged')
+    ? 'ONLY THE INTACT PART of '
+    : notes.some(isLoss)
+      ? 'the INCOMPLETE '
+      : '';
 
 export const noteText = (note: RestoreNote): string => `${subjectOf(note)}: ${printable(note.text)}`;
 const lineOf = (note: RestoreNote): string => `  ${noteText(note)}`;
@@ -31,12 +40,12 @@ export const reportText = ({
   notes,
 }: RestoreReport): string =>
   [
-    `Restored ${notes.some(({ kind }) => kind === 'damaged') ? 'ONLY THE INTACT PART of ' : ''}backup ${backupId} of cluster ${clusterName}, from ${backupAt}`,
+    `Restored ${extentOf(notes)}backup ${backupId} of cluster ${clusterName}, from ${backupAt}`,
     Object.entries(counts)
       .map(([what, count]) => `${count} ${count === 1 ? what.slice(0, -1) : what}`)
       .join(', '),
     ...Object.entries(titles).flatMap(([kind, title]) => {
-      const lines = notes.filter((note) => note.kind === kind).map(lineOf);
+      const lines = notes.filter((note) => sectionOf(note) === kind).map(lineOf);
       const more = lines.length - notesShownMax;
       return lines.length > 0
         ? [`${title}:`, ...lines.slice(0, notesShownMax), ...(more > 0 ? [`  and ${more} more`] : [])]

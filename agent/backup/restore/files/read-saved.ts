@@ -8,7 +8,7 @@ import { guestDisksOf } from '../../../rewind/files/guest-files.ts';
 import type { FilePiece } from '../../../rewind/port.ts';
 import type { DisksItem, SavedDisk, VolumeItem } from '../../items.ts';
 import type { RestoreParts } from '../running/parts.ts';
-import { ageNotes, gapNotes } from '../source/losses.ts';
+import { ageNotes, gapNotes, isOwnVolume, lostVolumeNote } from '../source/losses.ts';
 import { readItem } from '../source/saved-item.ts';
 import { type Entry, findEntry, type Source } from '../source/source.ts';
 import { listObjects } from './saved-buckets.ts';
@@ -37,6 +37,10 @@ export async function* readSaved(
     saved && disks.openReader(saved.disk, signal, { readChunk: owner.chunkReader(), dataKey });
   const item = await readItem<DisksItem>(entry);
   for (const note of ageNotes(source, item)) yield { note };
+  if (item.kind === 'server')
+    for (const { id } of item.server.volumes)
+      if (isOwnVolume(item.server, id) && !findEntry(entries, 'volume', id))
+        yield { note: lostVolumeNote(id) };
   const guestDisks =
     item.kind === 'volume'
       ? [{ reader: open(entry, item.disk) }]

@@ -1,5 +1,8 @@
 /** The decisions of an attempt at a restore: what an error leads to, and how the restore has ended. Pure. */
+
+import { resultOf } from '../../../../proto/copy-result.ts';
 import { isTransient } from '../../../../proto/error.ts';
+import { copiedItem } from '../../../../proto/restore-result.ts';
 import { bucketKey } from '../source/saved-bucket.ts';
 import { type Failure, TargetError } from '../source/target-error.ts';
 import { failuresMax } from './limits.ts';
@@ -33,7 +36,7 @@ export const planEnd = (
   const fatal = failure ?? items.find((item) => item.kind === kind && item.id === subjectId)?.failure;
   if (fatal) return { status: 'failed', failure: fatal };
   return {
-    status: items.some(({ status }) => status === 'failed') ? 'incomplete' : 'succeeded',
+    status: resultOf(items.map(copiedItem)).isComplete ? 'succeeded' : 'incomplete',
     failure: null,
   };
 };

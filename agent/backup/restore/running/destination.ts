@@ -1,9 +1,10 @@
 /** A project of the running cluster. It takes one server, volume or bucket, or all that it lacks, under new ids. */
+
 import { restoreBalancers } from '../../../balancer/restore-project.ts';
 import { serverKind } from '../../../compute/port.ts';
 import { RecordCopy } from '../../../flow/copy-records.ts';
 import type { RestoreDraft } from '../../../flow/restore-draft.ts';
-import { exists, type Outcome, omitted, type Saved } from '../../../flow/restoring.ts';
+import { exists, type Outcome, omitted } from '../../../flow/restoring.ts';
 import { grants, projects } from '../../../identity/kinds.ts';
 import type { ProjectRow } from '../../../identity/records.ts';
 import { copyImage, imagesInOrder } from '../../../image/copy-image.ts';
@@ -13,11 +14,11 @@ import { restoreTopology } from '../../../network/restore/restore-topology.ts';
 import { type NetworkRestore, openNetworkRestore } from '../../../network/restore/saved-network.ts';
 import { volumes } from '../../../volume/model/collections.ts';
 import type { VolumeItem } from '../../items.ts';
-import { bucketListTable } from '../../records/export-rows.ts';
 import type { Destination, Receiver, Selected } from '../engine.ts';
 import { bucketKey } from '../source/saved-bucket.ts';
 import { readItem } from '../source/saved-item.ts';
 import type { Entry } from '../source/source.ts';
+import { listAbsentBuckets, listAbsentDisks, listAbsentSnapshots } from './absent-items.ts';
 import { findEarlierCopy, partialCopy, requireProject, unlessOwned } from './existing.ts';
 import type { Work } from './parts.ts';
 import { copyKey, itemKey } from './records.ts';
@@ -106,22 +107,6 @@ export const restoreLacking = (work: Work, network: NetworkRestore): Receiver<vo
       : (entry.kind === 'server' ? server : entry.kind === 'volume' ? volume : bucket)(entry);
 };
 
-/** The records name them, but the backup has no data of them. */
-const listOmitted = async (work: Work, draft: RestoreDraft): Promise<void> => {
-  const omit = (kind: string, saved: Saved, why: string): Promise<Outcome> =>
-    work.item(kind, saved, async () => omitted(why));
-  const why = 'The backup has no data of it.';
-  for (const { noun, table } of [serverKind, volumes])
-    for (const { row } of draft.list<Saved>(table))
-      await unlessOwned(work, noun, row, () => omit(noun, row, why));
-  for (const { partitionKey: projectId, sortKey: name } of draft.list(bucketListTable)) {
-    const found = await work.parts.objects.containers.find(work.projectId, name);
-    await work.item('bucket', { id: bucketKey({ projectId, id: name }), name }, async () =>
-      found ? exists(found.id) : omitted('It is not among the buckets that are backed up.'),
-    );
-  }
-};
-
 /** Takes nothing. Others take one entry at a time, because only one disk's copy can resume. */
 const idle: Receiver<void> = { disksAtOnce: 1, async take() {}, async end() {} };
 
@@ -145,7 +130,9 @@ const beginProject = async (work: Work): Promise<Receiver<void>> => {
     take: restoreLacking(work, network),
     async end() {
       await records.copyOthers();
-      await listOmitted(work, draft);
+      await listAbsentDisks(work, draft);
+      await listAbsentSnapshots(work, draft);
+      await listAbsentBuckets(work, draft);
     },
   };
 };

@@ -1,4 +1,6 @@
 /** Restores into the running cluster: this host's share of the jobs. */
+
+import { briefResult } from '../../../../proto/copy-result.ts';
 import { ShoalError } from '../../../../proto/error.ts';
 import { secondMs } from '../../../../proto/units.ts';
 import { type JobRules, openJobRunner, type Perform } from '../../../flow/job-runner.ts';
@@ -11,6 +13,7 @@ import { runAttempt } from './attempt.ts';
 import { attemptsPerHostMax } from './limits.ts';
 import type { RestoreParts } from './parts.ts';
 import { type Job, jobs, restores } from './records.ts';
+import { shownRestore } from './shown-restore.ts';
 import { claimKind } from './stage-disks.ts';
 
 export interface Restores {
@@ -73,10 +76,17 @@ export const openRestores = (parts: RestoreParts): Restores => {
       const restore = await restores.get(store.reader(), job.id);
       if (!restore) return async () => {};
       const end = await runAttempt(parts, restore, job, attemptId, signal);
+      const { result } = shownRestore({ ...restore, end }, undefined, await records.itemsOf(job.id), false);
       parts.journal.append({
         ...{ requestId: null, actor: null, action: 'backup.restored', target: restore.subject.id },
-        outcome: end.status === 'succeeded' ? 'done' : 'failed',
-        detail: { restore: job.id, kind: restore.kind, project: restore.projectId, status: end.status },
+        outcome: result.isComplete ? 'done' : 'failed',
+        detail: {
+          restore: job.id,
+          kind: restore.kind,
+          project: restore.projectId,
+          status: end.status,
+          ...briefResult(result),
+        },
       });
       return (tx) => restores.set(tx, job.id, { ...restore, end });
     } finally {

@@ -2,6 +2,7 @@
  * One bucket, after the containers that it refers to. Its rows are written where nobody sees them, and it appears when all
  * that are intact are there. Only the parts of its own project are read, whatever its objects name.
  */
+import { isMissingNote } from '../../../../proto/copy-result.ts';
 import type { Outcome } from '../../../flow/restoring.ts';
 import { lostContainer, type Reference } from '../../../object/references.ts';
 import { checkReferences } from '../../../object/restore/check-references.ts';
@@ -112,7 +113,7 @@ const restoreAs = async (
       if (saved.referred.size > 0)
         for await (const object of checkReferences(parts.objects, plan, check, signal))
           await lost.add(object, lossTexts.segmentsLeftOut);
-      if (!lost.isEmpty())
+      if (!lost.isEmpty() || notes.some(isMissingNote))
         await parts.records.copies.change(projectId, ownCopyKey(restore, itemId), (copy) =>
           copy?.id === id ? { ...copy, isPartial: true } : copy,
         );

@@ -8,6 +8,7 @@ import { findImage } from '../../../image/copy-image.ts';
 import { restoreNic, savedPortsOf } from '../../../network/restore/restore-ports.ts';
 import type { NetworkRestore } from '../../../network/restore/saved-network.ts';
 import type { ServerItem, VolumeItem } from '../../items.ts';
+import { isOwnVolume, lostVolumeNote } from '../source/losses.ts';
 import { readItem } from '../source/saved-item.ts';
 import { type Entry, findEntry } from '../source/source.ts';
 import type { Building, Work } from './parts.ts';
@@ -29,7 +30,8 @@ const savedVolumes = async (
     if (!entry && role === 'root')
       throw new ShoalError('CONFLICT', `Cannot restore the server: its root ${why}`);
     if (!entry) {
-      notes.push(`Its ${why}. It is left out.`);
+      const isLost = !work.restore.source && isOwnVolume(server, volumeId);
+      notes.push(isLost ? lostVolumeNote(volumeId) : `Its ${why}. It is left out.`);
       continue;
     }
     const item = await readItem<VolumeItem>(entry);

@@ -1,5 +1,6 @@
 /** One volume with its snapshots, or a snapshot whose volume was transferred without it. */
 
+import { missingNote } from '../../../../proto/copy-result.ts';
 import { newUuid } from '../../../../proto/ids.ts';
 import { inheritedSerial, type VolumeDisk } from '../../../compute/port.ts';
 import type { SnapshotRef } from '../../../disk/port.ts';
@@ -19,12 +20,17 @@ export const callerOf = ({ projectId, userId, isAdmin, restore }: Work): Caller 
   ...(restore.sealed && { originalId: restore.subject.projectId }),
 });
 
-/** The items of a sealed copy may be of different instants, unless it is of the live project. */
+/**
+ * The items of a sealed copy may be of different instants, unless it is of the live project. An earlier copy that the backup
+ * has carried over is whole by itself, but a project that has one is not that of the backup.
+ */
 export const instantNotes = ({ restore, source }: Work, item: DisksItem): string[] => {
-  if (!restore.sealed) return ageNotes(source, item);
   if (restore.source === 'live') return [];
+  const aged = restore.source ? [] : ageNotes(source, item);
+  const notes = restore.kind === 'project' ? aged.map(missingNote) : aged;
+  if (!restore.sealed) return notes;
   const atMs = restore.source === 'points' ? item.atMs : dataTimeMs(source, item);
-  return [`Its data is of ${new Date(atMs).toISOString()}.`];
+  return [`Its data is of ${new Date(atMs).toISOString()}.`, ...notes];
 };
 
 /** Throws for a quota before any data is fetched. Each volume is checked again when it is created. */

@@ -1,19 +1,18 @@
 /** A new sealed project. It takes a project's servers, volumes and networks, with all their addresses. */
+
 import { ShoalError } from '../../../../proto/error.ts';
 import { balancers } from '../../../balancer/collections.ts';
 import type { BalancerRecord } from '../../../balancer/records.ts';
 import { restoreBalancers } from '../../../balancer/restore-project.ts';
-import { serverKind } from '../../../compute/port.ts';
 import type { RestoreDraft } from '../../../flow/restore-draft.ts';
-import { omitted, type Saved } from '../../../flow/restoring.ts';
 import { projects } from '../../../identity/kinds.ts';
 import type { ProjectRow } from '../../../identity/records.ts';
 import { restoreTopology } from '../../../network/restore/restore-topology.ts';
 import { openNetworkRestore } from '../../../network/restore/saved-network.ts';
 import { sealRecords, standInTables } from '../../../network/restore/seal-records.ts';
-import { volumes } from '../../../volume/model/collections.ts';
 import type { Destination, Selected } from '../engine.ts';
-import { type Entry, findEntry } from '../source/source.ts';
+import type { Entry } from '../source/source.ts';
+import { listAbsentDisks } from './absent-items.ts';
 import { openCopy, restoreLacking } from './destination.ts';
 import { clonesAtOnce } from './limits.ts';
 import type { Work } from './parts.ts';
@@ -36,16 +35,6 @@ const createProject = async ({ parts, restore }: Work, draft: RestoreDraft): Pro
     ...(isFork(restore) ? { membersOf: subject.projectId } : isHere && saved && { domainId: saved.domainId }),
     prepare: () => parts.shareQuota(id, isFork(restore) ? subject.projectId : null),
   });
-};
-
-const listOmitted = async (work: Work, draft: RestoreDraft): Promise<void> => {
-  const why = work.restore.source ? 'It had no data at that time.' : 'The backup has no data of it.';
-  for (const [kind, { table }] of [
-    ['server', serverKind],
-    ['volume', volumes],
-  ] as const)
-    for (const { row } of draft.list<Saved>(table))
-      if (!findEntry(work.entries, kind, row.id)) await work.item(kind, row, async () => omitted(why));
 };
 
 /** For one attempt of a job, which `workOn` gives. */
@@ -77,7 +66,7 @@ export const sealedProject = (workOn: (selected: Selected) => Work): Destination
         if (serverIds) return;
         // Last, because their hosts take free addresses.
         await restoreBalancers(network);
-        await listOmitted(work, draft);
+        await listAbsentDisks(work, draft);
       },
     };
   },

@@ -1,4 +1,5 @@
 /** Which backups a caller may read, and which of them holds what is asked for. */
+
 import { ShoalError } from '../../../../proto/error.ts';
 import type { BackupChoice, RestoreKind } from '../../../../proto/rest/cluster/backup-restore.ts';
 import { ancestorsOf, byNewest, isInPast, type Origin, positionOf } from '../../archive/lineage.ts';
@@ -6,6 +7,7 @@ import type { Archive, Manifest } from '../../archive/port.ts';
 import type { Archives, Targets } from '../../port.ts';
 import { openSource } from './archive-source.ts';
 import { isOfCluster } from './choose-backup.ts';
+import { findGap, gapTexts } from './gaps.ts';
 import { findProjects } from './saved-project.ts';
 import type { Source } from './source.ts';
 import { failureOf, failureText, once, TargetError } from './target-error.ts';
@@ -155,17 +157,21 @@ export const holdingServer = async (
   return { all, errors };
 };
 
-/** The newest backup that holds it. What is another project's gets the same NOT_FOUND as what never existed. */
+/** The newest backup that holds it, with a warning if a newer one has missed it. What is another project's gets the same NOT_FOUND as what never existed. */
 export const findSubject = async (
   candidates: Candidates,
   backupId: string | undefined,
   wanted: Wanted,
-): Promise<Candidate & { readonly subject: Subject }> => {
+): Promise<Candidate & { readonly subject: Subject; readonly warnings: readonly string[] }> => {
   const what = `${wanted.kind} ${JSON.stringify(wanted.name)}`;
   const searched = narrow(candidates, backupId);
+  let missedBy: string | undefined;
   for (const candidate of searched) {
     const [subject, ...others] = await subjectsIn(candidate.source, wanted);
-    if (subject && others.length === 0) return { ...candidate, subject };
+    const warnings = missedBy ? [`The newer backup ${missedBy} is incomplete, and lacks ${what}.`] : [];
+    if (subject && others.length === 0) return { ...candidate, subject, warnings };
+    if (findGap(candidate.manifest, wanted.kind, wanted.name, wanted.projectId))
+      missedBy ??= candidate.manifest.id;
     if (!subject) continue;
     const listed = [subject, ...others]
       .slice(0, 10)
@@ -176,11 +182,9 @@ export const findSubject = async (
     );
   }
   if (backupId === undefined && candidates.errors[0]) throw candidates.errors[0];
-  // A tenant is not told what other projects lack.
-  const isOwn = (warning: string): boolean => !wanted.projectId || warning.includes(wanted.projectId);
-  const hint = searched[0]?.manifest.warnings.some(isOwn) ? ', which is incomplete' : '';
-  throw new ShoalError(
-    'NOT_FOUND',
-    `Cannot find ${what} in ${backupId ? `backup ${backupId}${hint}` : 'any backup'}`,
-  );
+  const isIncomplete = searched[0] && gapTexts(searched[0].manifest, wanted.projectId, false).length > 0;
+  const place = backupId
+    ? `backup ${backupId}${isIncomplete ? ', which is incomplete' : ''}`
+    : `any backup${missedBy ? `. Backup ${missedBy} is incomplete, and lacks it` : ''}`;
+  throw new ShoalError('NOT_FOUND', `Cannot find ${what} in ${place}`);
 };

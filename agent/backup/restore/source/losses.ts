@@ -1,6 +1,8 @@
 /** What restores say about things that a backup lacks, or that its target has lost. */
+
+import { missingNote } from '../../../../proto/copy-result.ts';
 import type { RestoreNote } from '../../../../proto/restore.ts';
-import type { DisksItem } from '../../items.ts';
+import type { DisksItem, ServerItem } from '../../items.ts';
 import { warningsMax } from '../../run/commit-backup.ts';
 import { describeResource } from '../../run/units.ts';
 import { bucketKey } from './saved-bucket.ts';
@@ -53,8 +55,16 @@ export const ageNotes = (source: Source, item: DisksItem): string[] =>
     ? [`This backup could not capture it, and has it as it was at ${new Date(item.atMs).toISOString()}.`]
     : [];
 
+/** An admin may have attached another project's, which stays with that project. */
+export const isOwnVolume = ({ record, volumes }: ServerItem['server'], volumeId: string): boolean =>
+  volumes.some(({ id, projectId }) => id === volumeId && projectId === record.projectId);
+
+export const lostVolumeNote = (volumeId: string): string =>
+  missingNote(`Its volume ${volumeId} is not in the backup.`);
+
 /** Empty if the backup has all of the bucket. */
 export const gapNotes = ({ manifest }: Source, entry: Entry): string[] =>
+  manifest.warnings.length > warningsMax ||
   manifest.warnings.some((text) => text.includes(describeResource({ ...entry, kind: 'bucket' })))
-    ? ['The backup could not read all of this bucket, so objects may be missing or older.']
+    ? [missingNote('The backup could not read all of this bucket, so objects may be missing or older.')]
     : [];

@@ -12,13 +12,14 @@ import { page } from '../ui/page.ts';
 import { banner, link } from '../ui/parts.ts';
 import { backupTabs, projectName } from './backup.ts';
 import { type Contents, openRestore, type Saved } from './restore-form.ts';
+import { resultBanners } from './result.ts';
 
 /** Each listing reads from every target, which a provider may charge for. */
 const periodMs = 300_000;
 
 const backupChooser = ({ backups, backup }: Contents): Children =>
   html`<select aria-label="Backup" value=${backup} onChange=${(event: Event) => setQuery({ backup: (event.currentTarget as HTMLSelectElement).value })}>
-    ${backups.map(({ id, startedAtMs }) => html`<option key=${id} value=${id}>Backup of ${dateTime(startedAtMs)}</option>`)}
+    ${backups.map(({ id, startedAtMs, isComplete }) => html`<option key=${id} value=${id}>Backup of ${dateTime(startedAtMs)}${isComplete === false && ' (incomplete)'}</option>`)}
   </select>`;
 
 export const ContentsPage = (): Children => {
@@ -38,6 +39,7 @@ export const ContentsPage = (): Children => {
   return page(
     { title: 'Backups', tabs: backupTabs },
     contents?.warnings.map((text) => banner('warning', text)),
+    resultBanners(contents?.result),
     list<Saved>({
       live: { value: contents?.items, error: live.error },
       noun: 'contents',

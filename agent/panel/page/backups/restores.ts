@@ -1,5 +1,7 @@
 /** The running and the last restores, and the page of one with what it has changed or left out. */
+
 import type { RestoredItem, ShownRestore } from '../../../../proto/rest/cluster/backup-restore.ts';
+import { restoreResult } from '../../../../proto/restore-result.ts';
 import { all, cluster } from '../api.ts';
 import { listProjects } from '../identity/directory.ts';
 import { href, type PageProps } from '../router.ts';
@@ -9,9 +11,10 @@ import { type Children, element, html } from '../ui/html.ts';
 import { byId, list } from '../ui/list.ts';
 import { select, useLive } from '../ui/live.ts';
 import { detailPage, page, section } from '../ui/page.ts';
-import { banner, bar, card, facts, lines, link, twoLines } from '../ui/parts.ts';
+import { banner, bar, card, facts, link, twoLines } from '../ui/parts.ts';
 import { timeColumn } from '../ui/table.ts';
 import { backupTabs, outcome, periodMs, projectName } from './backup.ts';
+import { resultBanners } from './result.ts';
 
 const pages: Readonly<Record<string, string>> = { server: 'servers', volume: 'volumes' };
 
@@ -47,7 +50,6 @@ const itemList = (items: readonly RestoredItem[]): Children =>
       },
       { title: 'Kind', value: ({ kind }) => words(kind) },
       { title: 'Status', value: ({ status }) => status, cell: ({ status }) => outcome(status) },
-      { title: 'Notes', cell: ({ notes }) => html`<div class="long">${lines(notes)}</div>` },
     ],
     empty: {
       icon: 'clock',
@@ -78,7 +80,7 @@ const RestorePage = ({ id }: { readonly id: string }): Children =>
           ),
         ],
       },
-      restore.error && banner('bad', restore.error.message),
+      resultBanners(restoreResult(restore)),
       restore.warnings.map((text) => banner('warning', text)),
       restore.progress && progress(restore.progress),
       card(

@@ -1,8 +1,11 @@
 /** The backups that hold a server, and its restores. */
+
 import type { ShownRestore } from '../../../../proto/rest/cluster/backup-restore.ts';
+import { restoreResult } from '../../../../proto/restore-result.ts';
 import { cluster } from '../api.ts';
 import { outcome } from '../backups/backup.ts';
 import { type Contents, openRestore } from '../backups/restore-form.ts';
+import { resultBanners } from '../backups/result.ts';
 import { setQuery, useQuery } from '../router.ts';
 import { hasRole } from '../session.ts';
 import { dateTime, timeAgo } from '../ui/format.ts';
@@ -12,17 +15,16 @@ import { select, useLive } from '../ui/live.ts';
 import { banner, card, lines, link, mono, whenLoaded } from '../ui/parts.ts';
 import type { Server } from './server.ts';
 
-const restoreCard = ({ as, name, status, progress, error, warnings, items = [] }: ShownRestore): Children => {
+const restoreCard = (restore: ShownRestore): Children => {
+  const { as, name, status, progress, warnings, items = [] } = restore;
   const newId = items.find(({ kind }) => kind === 'server')?.newId;
-  const notes = [
-    progress?.step,
-    progress?.waitingFor,
-    error?.message,
-    ...warnings,
-    ...items.flatMap(({ notes }) => notes),
-  ];
+  const notes = [progress?.step, progress?.waitingFor, ...warnings];
   const copy = newId ? link(as ?? name, 'servers', newId) : (as ?? name);
-  return card('Restore', lines([copy, ...notes.filter(Boolean)]), outcome(status));
+  return card(
+    'Restore',
+    [lines([copy, ...notes.filter(Boolean)]), resultBanners(restoreResult(restore))],
+    outcome(status),
+  );
 };
 
 /** Members have no page of restores. */
@@ -63,6 +65,10 @@ export const Backups = ({
           cell: ({ startedAtMs }) => dateTime(startedAtMs),
         },
         { title: 'Age', cell: ({ startedAtMs }) => timeAgo(startedAtMs) },
+        {
+          title: 'Status',
+          cell: ({ isComplete }) => outcome(isComplete === false ? 'incomplete' : 'complete'),
+        },
         { title: 'ID', cell: (backup) => mono(backup.id) },
       ],
       actions: (backup) => [

@@ -1,0 +1,52 @@
+/** The results of the two kinds of restore: into a running cluster, and of a whole cloud. */
+import { accessNote, type Copied, type CopyResult, missingNote, printable, resultOf } from './copy-result.ts';
+import type { RestoredItem, ShownRestore } from './rest/cluster/backup-restore.ts';
+import type { RestoreNote, RestoreReport } from './restore.ts';
+
+export const copiedItem = ({ kind, id, name, status, notes = [] }: RestoredItem): Copied => ({
+  countsAs: status === 'restored' ? kind : undefined,
+  subject: `${kind} ${name || id}`,
+  notes: status === 'failed' ? [missingNote(notes.join(' '))] : notes,
+});
+
+const nothingRestored = 'Nothing was restored. What exists already is left as it is.';
+
+/** As far as it has come. */
+export const restoreResult = ({
+  items = [],
+  status,
+  error,
+}: Pick<ShownRestore, 'items' | 'status' | 'error'>): CopyResult => {
+  const isIdle =
+    ['succeeded', 'incomplete'].includes(status) && items.every((item) => item.status !== 'restored');
+  const isUnlisted = error && !items.some(({ notes }) => notes.includes(error.message));
+  const result = resultOf([
+    { notes: isIdle ? [nothingRestored] : isUnlisted ? [missingNote(error.message)] : [] },
+    ...items.map(copiedItem),
+  ]);
+  return { ...result, isComplete: result.isComplete && status === 'succeeded' };
+};
+
+export const subjectOf = ({ type, id, name }: RestoreNote): string =>
+  printable(`${type} ${name === null ? id : `${name} (${id})`}`);
+
+export const isLoss = ({ kind, isLeftOut }: RestoreNote): boolean =>
+  kind === 'damaged' || (kind === 'missing' && !isLeftOut);
+
+const labelled = (note: RestoreNote): string =>
+  isLoss(note) ? missingNote(note.text) : note.kind === 'access' ? accessNote(note.text) : note.text;
+
+export const reportResult = ({ counts, notes }: Pick<RestoreReport, 'counts' | 'notes'>): CopyResult => {
+  const wholeOf = (type: string, count: number): number => {
+    const harmed = new Set(notes.flatMap((note) => (note.type === type && isLoss(note) ? note.id : [])));
+    return Math.max(0, count - harmed.size);
+  };
+  const whole = Object.entries(counts).map(([plural, count]) => {
+    const type = plural.slice(0, -1);
+    return [type, wholeOf(type, count)] as const;
+  });
+  return {
+    ...resultOf(notes.map((note) => ({ subject: subjectOf(note), notes: [labelled(note)] }))),
+    whole: Object.fromEntries(whole.filter(([, count]) => count > 0)),
+  };
+};
