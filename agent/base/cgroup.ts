@@ -13,6 +13,7 @@ import { basename, dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { MiB, secondMs } from '../../proto/units.ts';
+import { unlessAbsent } from './absent.ts';
 
 /** The kernel's defaults. */
 const defaultShares = 1_024;
@@ -154,7 +155,7 @@ export const createCgroups = async (
   const name = `shoal-${basename(folder)}-${createHash('sha256').update(folder).digest('hex').slice(0, 8)}`;
   const [root, membership] = [
     await groupFolder('.'),
-    await readFile('/proc/self/cgroup', 'utf8').catch(() => ''),
+    (await readFile('/proc/self/cgroup', 'utf8').catch(unlessAbsent)) ?? '',
   ];
   const groups = planCgroups(membership, (path) => existsSync(join(root, path)), name, size);
   // The agent that removes them may itself run in other groups.
@@ -174,7 +175,7 @@ export const createCgroups = async (
 
 /** The folders of the groups that the machine was last started in, also by an earlier release. */
 export const recordedGroups = async (folder: string): Promise<string[]> => {
-  const paths = (await readFile(join(folder, recordFile), 'utf8').catch(() => '')).split('\n');
+  const paths = ((await readFile(join(folder, recordFile), 'utf8').catch(unlessAbsent)) ?? '').split('\n');
   return Promise.all(paths.filter((line) => line.includes(basename(folder))).map(groupFolder));
 };
 

@@ -1,7 +1,8 @@
 /** The small files of a data directory, and the free space around them. The simulator brings its own. */
-import { createReadStream, existsSync, readFileSync, type StatsFs, statfsSync, statSync } from 'node:fs';
+import { createReadStream, readFileSync, type StatsFs, statfsSync, statSync } from 'node:fs';
 import { chmod, readdir, realpath, stat } from 'node:fs/promises';
 import { KiB } from '../../proto/units.ts';
+import { isPresent, unlessAbsent } from './absent.ts';
 import { readFileIfExists, removeDrafts, writeFileAtomic } from './atomic-file.ts';
 import { makeFolder, removePath } from './durable-path.ts';
 import { type Pool, poolOf } from './mounts.ts';
@@ -18,9 +19,8 @@ export interface Files {
   rewrite(path: string, content: string): Promise<void>;
   /** Closes a file to all users but its owner. */
   makePrivate(path: string): Promise<void>;
+  /** Throws the system's error if it cannot tell. */
   exists(path: string): boolean;
-  /** As `exists`, but it throws the system's error if this user may not look. */
-  has(path: string): boolean;
   list(folder: string): Promise<string[]>;
   readonly makeFolder: typeof makeFolder;
   readonly remove: typeof removePath;
@@ -47,7 +47,7 @@ export const systemFiles: Files = {
     return readFileSync(path);
   },
   async sizeOf(path) {
-    const found = await stat(path).catch(() => undefined);
+    const found = await stat(path).catch(unlessAbsent);
     return found?.isFile() ? found.size : undefined;
   },
   async *stream(path) {
@@ -61,8 +61,7 @@ export const systemFiles: Files = {
   async makePrivate(path) {
     if ((await stat(path)).mode & 0o077) await chmod(path, 0o600);
   },
-  exists: existsSync,
-  has: (path) => statSync(path, { throwIfNoEntry: false }) !== undefined,
+  exists: isPresent,
   list: (folder) => readdir(folder),
   makeFolder,
   remove: removePath,

@@ -2,28 +2,16 @@
  * One agent a data directory. The lock is a file with the holder's pid; a holder that is gone (kill -9, power cut)
  * or whose pid is another program's by now does not count; how many ended so in a row is in the file as well.
  */
-import { closeSync, existsSync, openSync, readFileSync, rmSync, writeSync } from 'node:fs';
+import { closeSync, openSync, readFileSync, rmSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { ShoalError } from '../../proto/error.ts';
-
-/**
- * When a process started, in clock ticks since boot: with the pid it names a process for good. Undefined when it is
- * gone; one that has ended and only waits to be collected by its parent (Z, X) holds nothing any more.
- */
-const startOf = (pid: number): string | undefined => {
-  try {
-    // The command in parentheses may hold spaces; behind it come state (field 3) and, as field 22, the start (proc(5)).
-    const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ').at(-1)?.split(' ') ?? [];
-    return fields[0] === 'Z' || fields[0] === 'X' ? undefined : fields[19];
-  } catch {
-    return undefined;
-  }
-};
+import { ifPresent } from '../base/absent.ts';
+import { startTicksOf } from '../base/processes.ts';
 
 const take = (file: string, uncleanEnds: number): boolean => {
   try {
     const handle = openSync(file, 'wx', 0o600);
-    writeSync(handle, `${process.pid} ${startOf(process.pid) ?? ''} ${uncleanEnds}`);
+    writeSync(handle, `${process.pid} ${startTicksOf(process.pid) ?? ''} ${uncleanEnds}`);
     closeSync(handle);
     return true;
   } catch (error) {
@@ -35,8 +23,8 @@ const take = (file: string, uncleanEnds: number): boolean => {
 /** The pid of the agent that runs in this directory, if one does. */
 export const lockHolder = (directory: string): number | undefined => {
   const file = join(directory, 'agent.lock');
-  const [pid, start] = existsSync(file) ? readFileSync(file, 'utf8').split(' ') : [];
-  return start && startOf(Number(pid)) === start ? Number(pid) : undefined;
+  const [pid, start] = ifPresent(() => readFileSync(file, 'utf8').split(' ')) ?? [];
+  return start && startTicksOf(Number(pid)) === start ? Number(pid) : undefined;
 };
 
 export interface DataLock {

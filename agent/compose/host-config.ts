@@ -44,7 +44,7 @@ export const configFileOf = (directory: string): string => join(directory, 'conf
 
 /** Throws the system's error if this user may not enter the directory. */
 export const hasConfig = (directory: string, files: Files = systemFiles): boolean =>
-  files.has(configFileOf(directory));
+  files.exists(configFileOf(directory));
 
 const wholeNumber = (option: string, text: string): number => {
   const value = Number(text);

@@ -242,7 +242,8 @@ export const openKernel = (dataDirectory: string): Kernel => {
       const failed = await failedGroups([{ name: hostName, checks: hostSide.checks() }, ...groups]);
       const wrong = new Set(failed.map(({ name }) => name));
       for (const { name, dnsmasq } of parts)
-        if (!(await hasPlannedFiles(held.folderOf(name), dnsmasq))) wrong.add(name);
+        if (!(await hasPlannedFiles(held.folderOf(name), dnsmasq)) || !(await held.isRecorded(name)))
+          wrong.add(name);
       for (const name of wrong) drifted.add(name);
       return [...wrong];
     },

@@ -68,10 +68,16 @@ test('it repairs rules, links, addresses, routes, entries, sysctls and files', a
     [edge, 'ip neighbor flush proxy'],
     [services, 'ip -4 address flush scope global'],
     [services, `echo >/run/${tag}/${services}/options`],
+    [services, `rm /run/${tag}/${services}/dnsmasq.pid`],
+    [services, `echo 1 >/run/${tag}/${services}/dnsmasq.pid`],
+    [services, `rm -r /run/${tag}/${services}`],
+    [routing, `rm /run/${tag}/${routing}/inode`],
   ]) {
     await inNamespace(name, script);
     t.deepEqual([await audit(), await audit()], [[name], []], script);
   }
+  const config = `--conf-file=/run/${tag}/${services}/dnsmasq.conf`;
+  t.is(allPids().filter((pid) => argumentsOf(pid).includes(config)).length, 1);
   t.true(await guest.ping('203.0.113.1'));
 });
 

@@ -97,6 +97,7 @@ export const exceptions = {
     'agent/hypervisor/local/power.ts': 3,
     'agent/hypervisor/lxc/cgroups.ts': 2,
     'agent/hypervisor/lxc/driver.ts': 1,
+    'agent/hypervisor/machine-process.ts': 1,
     'agent/hypervisor/qemu/guest-agent.ts': 1,
     'agent/hypervisor/qemu/power.ts': 2,
     'agent/hypervisor/xen/driver.ts': 4,

@@ -1,11 +1,12 @@
 /** Starts real disk processes, detached from the agent, and finds those that an earlier agent left. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { closeSync, constants, existsSync, mkdirSync, openSync, readdirSync, readFileSync } from 'node:fs';
+import { closeSync, constants, mkdirSync, openSync, readdirSync, readFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { ShoalError } from '../../../proto/error.ts';
+import { isPresent } from '../../base/absent.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import { diskOfCopy } from '../log/copies.ts';
 import { release } from './release.ts';
@@ -41,12 +42,10 @@ export const openLauncher = ({ timers, log }: Runtime, dataDirectory: string, co
   let assignment = '';
 
   const isAssigned = (): boolean =>
-    existsSync(assignmentFile) && readFileSync(assignmentFile, 'utf8').trim() === assignment;
+    isPresent(assignmentFile) && readFileSync(assignmentFile, 'utf8').trim() === assignment;
   const errorFileOf = (slot: number): string => join(runDirectory, `${slot}.stderr`);
   const lastWordsOf = (slot: number): string =>
-    existsSync(errorFileOf(slot))
-      ? readFileSync(errorFileOf(slot), 'utf8').slice(-lastWordsChars).trim()
-      : '';
+    isPresent(errorFileOf(slot)) ? readFileSync(errorFileOf(slot), 'utf8').slice(-lastWordsChars).trim() : '';
   /** The process writes to descriptor 3 when it has loaded, and then waits for the slot's lock. */
   const start = (slot: number): ChildProcess => {
     const stderr = lastWordsOf(slot);
@@ -105,7 +104,7 @@ export const openLauncher = ({ timers, log }: Runtime, dataDirectory: string, co
     },
     isRunning: (slot) => holderOf(runDirectory, slot) !== undefined,
     hasLogs: (slot) =>
-      existsSync(logDirectory) &&
+      isPresent(logDirectory) &&
       readdirSync(logDirectory).some((name) => slotOf(diskOfCopy(name), count) === slot),
     async open(slot, signal) {
       mkdirSync(runDirectory, { recursive: true, mode: 0o700 });

@@ -1,8 +1,19 @@
 /** `main.ts DATA_DIRECTORY SLOT`: a disk process (docs/design/disk-processes.md). Only an agent starts one. */
-import { closeSync, constants, fstatSync, openSync, readdirSync, rmSync, statSync, writeSync } from 'node:fs';
+import {
+  closeSync,
+  constants,
+  fstatSync,
+  openSync,
+  readdirSync,
+  readSync,
+  rmSync,
+  statSync,
+  writeSync,
+} from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { minuteMs, secondMs } from '../../../proto/units.ts';
+import { isPresent } from '../../base/absent.ts';
 import { onAssertionFailure } from '../../base/assert.ts';
 import { fromBase64Url } from '../../base/bytes.ts';
 import type { RotatingDataKeys } from '../../base/data-keys.ts';
@@ -128,7 +139,8 @@ const diskProcess = openDiskProcess({
 writeSync(3, 'loaded');
 closeSync(3);
 const lock = lockSlot(runDirectory, slot, lockWaitMs) ?? process.exit(1);
-overwrite(lockFile, identityOf(process.pid));
+const identity = identityOf(process.pid);
+overwrite(lockFile, identity);
 for (const name of readdirSync(runDirectory))
   if (name.startsWith(`${slot}.`) && /\.(pack|sock)$/.test(name))
     rmSync(join(runDirectory, name), { force: true });
@@ -136,9 +148,21 @@ createServer((socket) => diskProcess.accept(socketWire(socket))).listen(
   socketOf(openSync(runDirectory, constants.O_DIRECTORY), slot),
 );
 
+/** Without its lock another process could start beside this one, and without a socket the next agent cannot reach it. */
+const sockets = new Set<string>();
+const hasLostFile = (): boolean => {
+  if (statSync(lockFile, { throwIfNoEntry: false })?.ino !== fstatSync(lock).ino) return true;
+  for (const name of [`${slot}.sock`, `${slot}.packs.sock`])
+    if (isPresent(join(runDirectory, name))) sockets.add(name);
+    else if (sockets.has(name)) return true;
+  // Through the open descriptor, so that this works while the process can open no file.
+  const written = Buffer.alloc(identity.length);
+  readSync(lock, written, 0, written.length, 0);
+  return written.toString() !== identity;
+};
+
 setInterval(() => {
   idleMs = diskProcess.isIdle() ? idleMs + checkEveryMs : 0;
-  const isGone = statSync(lockFile, { throwIfNoEntry: false })?.ino !== fstatSync(lock).ino;
-  if (isGone || idleMs >= (diskProcess.view() ? idleMsMax : unusedMsMax)) process.exit();
+  if (hasLostFile() || idleMs >= (diskProcess.view() ? idleMsMax : unusedMsMax)) process.exit();
 }, checkEveryMs);
 process.once('SIGTERM', () => void diskProcess.stop().finally(() => process.exit()));

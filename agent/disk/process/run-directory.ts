@@ -3,19 +3,13 @@
  * of its process. Nothing in it needs to survive a reboot.
  */
 import { spawnSync } from 'node:child_process';
-import {
-  closeSync,
-  constants,
-  existsSync,
-  openSync,
-  readdirSync,
-  readFileSync,
-  writeFileSync,
-} from 'node:fs';
+import { closeSync, constants, openSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ShoalError } from '../../../proto/error.ts';
 import { secondMs } from '../../../proto/units.ts';
+import { ifPresent } from '../../base/absent.ts';
+import { signalProcess, statusFieldsOf } from '../../base/processes.ts';
 import type { Activity } from './watchdog.ts';
 
 export const runDirectoryOf = (dataDirectory: string): string => join(dataDirectory, 'disk-run');
@@ -36,21 +30,12 @@ export const overwrite = (file: string, line: string): void =>
     mode: 0o600,
   } as object);
 
-/** The fields of proc_pid_stat(5) from the third on, for the main thread. */
-const statOf = (pid: number): string[] => {
-  try {
-    return readFileSync(`/proc/${pid}/task/${pid}/stat`, 'utf8').split(') ').at(-1)?.split(' ') ?? [];
-  } catch {
-    return [];
-  }
-};
-
 /** With its start time and the boot, a pid names one process for good. */
 export const identityOf = (pid: number): string =>
-  `${pid} ${statOf(pid)[19]} ${readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim()}`;
+  `${pid} ${statusFieldsOf(pid)[19]} ${readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim()}`;
 
 export const activityOf = (pid: number): Activity | undefined => {
-  const fields = statOf(pid);
+  const fields = statusFieldsOf(pid);
   const [letter] = fields;
   if (!letter || letter === 'Z' || letter === 'X') return undefined;
   const state = letter === 'S' ? 'asleep' : letter.toUpperCase() === 'T' ? 'stopped' : 'busy';
@@ -60,7 +45,7 @@ export const activityOf = (pid: number): Activity | undefined => {
 /** The live process that has written itself into the slot's lock file. */
 export const holderOf = (runDirectory: string, slot: number): number | undefined => {
   const file = lockFileOf(runDirectory, slot);
-  const identity = existsSync(file) ? readFileSync(file, 'utf8').trim() : '';
+  const identity = ifPresent(() => readFileSync(file, 'utf8').trim()) ?? '';
   const pid = Number.parseInt(identity, 10);
   return pid > 0 && identityOf(pid) === identity && activityOf(pid) ? pid : undefined;
 };
@@ -79,7 +64,7 @@ export const lockSlot = (runDirectory: string, slot: number, waitMs: number): nu
 };
 
 const slotsIn = (runDirectory: string): number[] =>
-  (existsSync(runDirectory) ? readdirSync(runDirectory) : [])
+  (ifPresent(() => readdirSync(runDirectory)) ?? [])
     .filter((name) => name.endsWith('.lock'))
     .map((name) => Number.parseInt(name, 10));
 
@@ -88,14 +73,7 @@ export const diskProcessIds = (dataDirectory: string): number[] => {
   return slotsIn(runDirectory).flatMap((slot) => holderOf(runDirectory, slot) ?? []);
 };
 
-/** It may have ended just now. */
-export const signalProcess = (pid: number | undefined, signal: NodeJS.Signals): void => {
-  try {
-    if (pid) process.kill(pid, signal);
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;
-  }
-};
+export { signalProcess };
 
 const killWaitMs = 30 * secondMs;
 const pollMs = 10;

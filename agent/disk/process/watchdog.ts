@@ -38,8 +38,7 @@ export const watchProcess = ({
       () => {},
     );
   };
-  const tick = (): void => {
-    cancel = timers.after(tickMs, tick);
+  const look = (): void => {
     if (!silence) return void ping();
     const { state, cpuMs } = running.activity() ?? { state: 'asleep', cpuMs: 0 };
     silence[state] += tickMs;
@@ -51,8 +50,16 @@ export const watchProcess = ({
     )
       return;
     log.error('a disk process hangs, and is killed', { state });
-    cancel();
     running.kill();
+    cancel();
+  };
+  const tick = (): void => {
+    cancel = timers.after(tickMs, tick);
+    try {
+      look();
+    } catch (error) {
+      log.warn('cannot tell whether a disk process hangs', { error });
+    }
   };
   let cancel = timers.after(tickMs, tick);
   if (channel.closed.aborted) cancel();

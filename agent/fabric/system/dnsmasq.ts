@@ -1,7 +1,9 @@
 /** The dnsmasq process of a namespace. It runs without privileges and outlives the agent. */
 import { chmod, chown, readFile, rename, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { unlessAbsent } from '../../base/absent.ts';
 import { run } from '../../base/command.ts';
+import { allPids, oldestFirst, signalProcess } from '../../base/processes.ts';
 import type { DnsmasqPlan } from '../plan/namespace-plan.ts';
 import { inside, type Namespace } from './command.ts';
 import { argumentsOf, endProcess, namespaceInodeOf } from './processes.ts';
@@ -10,7 +12,10 @@ const nobody = 65_534;
 
 const configArgument = (folder: string): string => `--conf-file=${join(folder, 'dnsmasq.conf')}`;
 
-const readOrEmpty = (file: string): Promise<string> => readFile(file, 'utf8').catch(() => '');
+const pidFileOf = (folder: string): string => join(folder, 'dnsmasq.pid');
+
+const readOrEmpty = async (file: string): Promise<string> =>
+  (await readFile(file, 'utf8').catch(unlessAbsent)) ?? '';
 
 const writeForDnsmasq = async (file: string, content: string): Promise<void> => {
   await writeFile(`${file}.new`, content, { mode: 0o400 });
@@ -18,18 +23,25 @@ const writeForDnsmasq = async (file: string, content: string): Promise<void> => 
   await rename(`${file}.new`, file);
 };
 
+const isDnsmasq = (pid: number, namespace: Namespace, folder: string): boolean =>
+  namespaceInodeOf(pid) === namespace.inode && argumentsOf(pid).includes(configArgument(folder));
+
+const listedPid = async (folder: string): Promise<number> => Number(await readOrEmpty(pidFileOf(folder)));
+
+/** The pid file only saves a search, and is written again if it is wrong. */
 const findDnsmasq = async (namespace: Namespace, folder: string): Promise<number | undefined> => {
-  const pid = Number(await readOrEmpty(join(folder, 'dnsmasq.pid')));
-  return namespaceInodeOf(pid) === namespace.inode && argumentsOf(pid).includes(configArgument(folder))
-    ? pid
-    : undefined;
+  const listed = await listedPid(folder);
+  if (isDnsmasq(listed, namespace, folder)) return listed;
+  const [pid] = oldestFirst(allPids().filter((each) => isDnsmasq(each, namespace, folder)));
+  if (pid) await writeForDnsmasq(pidFileOf(folder), `${pid}\n`);
+  return pid;
 };
 
 /** The files whose content differs from the plan, with the right one. */
 const changedFiles = async (folder: string, plan: DnsmasqPlan): Promise<Map<string, string>> => {
   const config = [
     ...['user=nobody', 'no-hosts', 'no-resolv', 'leasefile-ro', 'quiet-dhcp', 'quiet-dhcp6', 'quiet-ra'],
-    `pid-file=${join(folder, 'dnsmasq.pid')}`,
+    `pid-file=${pidFileOf(folder)}`,
     `addn-hosts=${join(folder, 'hosts')}`,
     // A line that dnsmasq rejects in these files is skipped, so one port cannot stop DHCP for the others.
     `dhcp-hostsfile=${join(folder, 'leases')}`,
@@ -50,7 +62,9 @@ const changedFiles = async (folder: string, plan: DnsmasqPlan): Promise<Map<stri
 };
 
 export const hasPlannedFiles = async (folder: string, plan: DnsmasqPlan | undefined): Promise<boolean> =>
-  !plan || (await changedFiles(folder, plan)).size === 0;
+  !plan ||
+  ((await changedFiles(folder, plan)).size === 0 &&
+    argumentsOf(await listedPid(folder)).includes(configArgument(folder)));
 
 /**
  * A change of names or options reloads it. Any other change restarts it, which also drops its leases: it would refuse an
@@ -76,6 +90,6 @@ export const applyDnsmasq = async (
     await run(inside(namespace, ['dnsmasq', configArgument(folder)]));
     return findDnsmasq(namespace, folder);
   }
-  if (changed.size > 0) process.kill(pid, 'SIGHUP');
+  if (changed.size > 0) signalProcess(pid, 'SIGHUP');
   return pid;
 };

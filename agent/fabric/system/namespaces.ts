@@ -7,6 +7,7 @@ import { once } from 'node:events';
 import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { text } from 'node:stream/consumers';
+import { unlessAbsent } from '../../base/absent.ts';
 import { commandEnv, run } from '../../base/command.ts';
 import { inside, type Namespace } from './command.ts';
 import { allPids, argumentsOf, endProcess, isRootProcess, namespaceInodeOf } from './processes.ts';
@@ -23,6 +24,8 @@ export interface Namespaces {
   names(): Promise<string[]>;
   /** The folder for the files of the programs that run in it. */
   folderOf(name: string): string;
+  /** If not, `ensure` writes the file again by which the namespace is found without its holder. */
+  isRecorded(name: string): Promise<boolean>;
   /** Finds it, holds it again, or creates it. */
   ensure(name: string): Promise<Namespace>;
   /** Ends the namespace, unless another process is in it. */
@@ -56,29 +59,42 @@ export const openNamespaces = (runDirectory: string): Namespaces => {
       held.set(basename(title), { pid, inode: namespaceInodeOf(pid) });
   }
 
+  const inodeFileOf = (name: string): string => join(folderOf(name), 'inode');
+  const recordedInode = (name: string): Promise<string | undefined> =>
+    readFile(inodeFileOf(name), 'utf8').catch(unlessAbsent);
+  const isRecorded = async (name: string): Promise<boolean> =>
+    (await recordedInode(name)) === held.get(name)?.inode;
+
   /** A process, such as a machine, that keeps the namespace alive after its holder was killed. */
   const findSurvivor = async (name: string): Promise<number | undefined> => {
-    const inode = await readFile(join(folderOf(name), 'inode'), 'utf8').catch(() => '');
-    const [pid] = inode ? membersOf(inode) : [];
-    if (!pid) return undefined;
-    // The kernel reuses inode numbers.
-    const loopback = await run(inside({ pid }, ['ip', 'link', 'show', 'lo'])).catch(() => '');
-    return loopback.includes(titleOf(name)) ? pid : undefined;
+    const inode = held.get(name)?.inode ?? (await recordedInode(name));
+    for (const pid of inode ? membersOf(inode) : []) {
+      const loopback = await run(inside({ pid }, ['ip', 'link', 'show', 'lo'])).catch((error: unknown) => {
+        if (namespaceInodeOf(pid) === inode) throw error;
+      });
+      // The kernel reuses inode numbers.
+      if (loopback !== undefined) return loopback.includes(titleOf(name)) ? pid : undefined;
+    }
+    return undefined;
   };
 
   const ensure = async (name: string): Promise<Namespace> => {
     await mkdir(folderOf(name), { recursive: true });
-    const known = held.get(name);
-    if (known && namespaceInodeOf(known.pid) === known.inode) return known;
-    const pid = await findSurvivor(name);
-    const namespace = await startHolder(titleOf(name), pid ? inside({ pid }, []) : ['unshare', '--net']);
-    held.set(name, namespace);
-    await writeFile(join(folderOf(name), 'inode'), namespace.inode);
+    let namespace = held.get(name);
+    if (!namespace || namespaceInodeOf(namespace.pid) !== namespace.inode) {
+      const pid = await findSurvivor(name);
+      namespace = await startHolder(titleOf(name), pid ? inside({ pid }, []) : ['unshare', '--net']);
+      held.set(name, namespace);
+    }
+    if (!(await isRecorded(name))) await writeFile(inodeFileOf(name), namespace.inode);
     return namespace;
   };
 
   return {
-    names: async () => [...new Set([...held.keys(), ...(await readdir(runDirectory).catch(() => []))])],
+    names: async () => [
+      ...new Set([...held.keys(), ...((await readdir(runDirectory).catch(unlessAbsent)) ?? [])]),
+    ],
+    isRecorded,
     folderOf,
     ensure,
     async release(name) {

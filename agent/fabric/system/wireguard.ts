@@ -2,11 +2,12 @@
  * The WireGuard link of a namespace: the kernel's, or else wireguard-go's. It is made in the host's namespace, where its
  * UDP socket stays. Both outlive the agent.
  */
-import { readFileSync } from 'node:fs';
+
 import { rm } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { run } from '../../base/command.ts';
+import { processFile } from '../../base/processes.ts';
 import type { WireguardPeer, WireguardPlan } from '../plan/namespace-plan.ts';
 import type { Check } from './checks.ts';
 import { inside, type Namespace } from './command.ts';
@@ -64,13 +65,8 @@ const readDevice = async (namespace: Namespace, name: string): Promise<Device> =
   parseDump(await run(inside(namespace, [...wg.split(' '), 'show', name, 'dump'])));
 
 /** The address goes when the link is deleted or taken down, and when wireguard-go ends. Starts no process. */
-export const isWireguardUp = ({ pid }: Namespace, { address }: WireguardPlan): boolean => {
-  try {
-    return readFileSync(`/proc/${pid}/net/if_inet6`, 'utf8').includes(address.replace(/:|\/.*/g, ''));
-  } catch {
-    return false;
-  }
-};
+export const isWireguardUp = ({ pid }: Namespace, { address }: WireguardPlan): boolean =>
+  processFile(pid, 'net/if_inet6').includes(address.replace(/:|\/.*/g, ''));
 
 export const removeWireguard = async (namespace: Namespace, name: string): Promise<void> => {
   for (const pid of allPids()) {

@@ -2,13 +2,14 @@
 import { randomInt } from 'node:crypto';
 import { chmod, chown, readdir, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { unlessAbsent } from '../../base/absent.ts';
 import { keyedSerial } from '../../base/serial.ts';
 import type { UidRange } from '../../base/unprivileged.ts';
 import { machineFiles } from '../machine-folder.ts';
 
 /** Undefined if the machine has no user of its own. */
 export const machineUid = async (folder: string): Promise<number | undefined> => {
-  const owner = (await stat(join(folder, machineFiles.run)).catch(() => undefined))?.uid;
+  const owner = (await stat(join(folder, machineFiles.run)).catch(unlessAbsent))?.uid;
   return owner === process.getuid?.() ? undefined : owner;
 };
 

@@ -2,8 +2,9 @@
  * Limits the CPU time of a machine's vCPUs. Each vCPU's thread gets a group of its own inside the machine's, so the
  * hypervisor's threads for disks, network and migration neither use up the guest's time nor wait for it.
  */
-import { existsSync } from 'node:fs';
+
 import { join } from 'node:path';
+import { isPresent } from '../../base/absent.ts';
 import { configureGroup, recordedGroups } from '../../base/cgroup.ts';
 import type { CpuLimits } from '../cpu-limits.ts';
 
@@ -30,13 +31,13 @@ export const limitVcpus = async (
   { quotaUs, periodUs }: Bandwidth,
 ): Promise<void> => {
   const groups = await recordedGroups(folder);
-  const v1 = groups.find((group) => existsSync(join(group, 'cpu.cfs_quota_us')));
-  const parent = v1 ?? groups.find((group) => existsSync(join(group, 'cpu.max')));
+  const v1 = groups.find((group) => isPresent(join(group, 'cpu.cfs_quota_us')));
+  const parent = v1 ?? groups.find((group) => isPresent(join(group, 'cpu.max')));
   if (!parent) throw new Error('The machine has no cgroup with a CPU controller');
   // An emulator may run several vCPUs in one thread.
   for (const [index, [thread, { length }]] of [...Map.groupBy(threads, (id) => id)].entries()) {
     // The ids come from the hypervisor, which a guest may have taken over.
-    if (!Number.isInteger(thread) || !existsSync(`/proc/${pid}/task/${thread}`))
+    if (!Number.isInteger(thread) || !isPresent(`/proc/${pid}/task/${thread}`))
       throw new Error(`Thread ${thread} does not belong to the machine`);
     const bandwidth = { quotaUs: quotaUs * length, periodUs };
     await configureGroup(join(parent, `vcpu${index}`), (v1 ? v1Settings : v2Settings)(thread, bandwidth));

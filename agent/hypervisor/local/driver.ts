@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import type { Duplex } from 'node:stream';
 import { ShoalError } from '../../../proto/error.ts';
 import { MiB } from '../../../proto/units.ts';
+import { unlessAbsent } from '../../base/absent.ts';
 import { removePath } from '../../base/durable-path.ts';
 import { keyedSerial } from '../../base/serial.ts';
 import { startReconciler } from '../../runtime/reconciler.ts';
@@ -110,7 +111,8 @@ export const openLocalDriver = (parts: DriverParts, directory: string, backend: 
   });
   const change = <T>(id: string, work: (machine: Machine) => Promise<T>): Promise<T> =>
     locks.run(id, () => work(machineOf(id)));
-  const list = async (): Promise<string[]> => (await readdir(directory).catch(() => [])).filter(isMachineId);
+  const list = async (): Promise<string[]> =>
+    ((await readdir(directory).catch(unlessAbsent)) ?? []).filter(isMachineId);
 
   const watchMachines = async (): Promise<void> => {
     const now = new Map<string, Power>();
@@ -146,7 +148,7 @@ export const openLocalDriver = (parts: DriverParts, directory: string, backend: 
       }),
     destroy: (id) =>
       change(id, async (machine) => {
-        if (!(await list()).includes(id)) return;
+        if (!(await list()).includes(id) && !(await supervisorOf(machine))) return;
         await end(
           backend,
           machine,

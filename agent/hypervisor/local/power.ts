@@ -1,9 +1,11 @@
 /** Starts, pauses and stops a supervised machine. Its state is its supervisor process and the marks in its folder. */
-import { existsSync } from 'node:fs';
+
 import { appendFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ShoalError } from '../../../proto/error.ts';
+import { isPresent } from '../../base/absent.ts';
 import { removeCgroups } from '../../base/cgroup.ts';
+import { signalProcess } from '../../base/processes.ts';
 import { lastOutput } from '../console-log.ts';
 import {
   machineEndTimeoutMs,
@@ -16,7 +18,7 @@ import { findMachineProcess, waitGone } from '../machine-process.ts';
 import type { MachineDefinition, Power, PowerOptions } from '../port.ts';
 import { type Backend, localFiles, type Machine, runFor, type Wiring } from './backend.ts';
 
-const hasMark = ({ folder }: Machine, mark: string): boolean => existsSync(join(folder, mark));
+const hasMark = ({ folder }: Machine, mark: string): boolean => isPresent(join(folder, mark));
 
 export const supervisorOf = async ({ folder, id }: Machine): Promise<number | undefined> =>
   (await findMachineProcess(folder, id))?.pid;
@@ -37,11 +39,7 @@ export const setPaused = async (backend: Backend, machine: Machine, isPaused: bo
 /** With the programs that it has started, which are in its process group. */
 const killSupervisor = async (machine: Machine): Promise<void> => {
   const pid = await supervisorOf(machine);
-  try {
-    if (pid) process.kill(-pid, 'SIGKILL');
-  } catch (thrown) {
-    if ((thrown as NodeJS.ErrnoException).code !== 'ESRCH') throw thrown;
-  }
+  if (pid) signalProcess(-pid, 'SIGKILL');
 };
 
 /** Cuts the power, and removes all that a running machine has on the host. Idempotent. */

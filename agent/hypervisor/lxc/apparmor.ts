@@ -3,6 +3,7 @@
  * use: a host need not have loaded it, all containers share it, and it denies the mounts of systemd's sandboxes.
  */
 import { readFile, rmdir, writeFile } from 'node:fs/promises';
+import { unlessAbsent } from '../../base/absent.ts';
 import type { Machine } from '../local/backend.ts';
 import { mountPoint } from './root-disk.ts';
 
@@ -10,7 +11,8 @@ const policyFolder = '/sys/kernel/security/apparmor';
 
 /** The same test as LXC's own. */
 export const hasAppArmor = async (): Promise<boolean> =>
-  (await readFile('/sys/module/apparmor/parameters/enabled', 'utf8').catch(() => '')).startsWith('Y');
+  (await readFile('/sys/module/apparmor/parameters/enabled', 'utf8').catch(unlessAbsent))?.startsWith('Y') ??
+  false;
 
 /**
  * A mount reaches no further than the container's user namespace lets it. `allow_nesting` would allow mounts too, but

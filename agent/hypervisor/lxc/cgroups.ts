@@ -1,8 +1,10 @@
 /** LXC removes a container's cgroups unless `lxc-start` is killed, and always leaves the group `lxc.pivot`. */
-import { existsSync } from 'node:fs';
+
 import { readdir, readFile, rm, rmdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { isPresent, unlessAbsent } from '../../base/absent.ts';
 import { groupFolder } from '../../base/cgroup.ts';
+import { signalProcess } from '../../base/processes.ts';
 import { processPollMs } from '../limits.ts';
 import type { Machine } from '../local/backend.ts';
 import type { HostFacts } from './config.ts';
@@ -24,24 +26,21 @@ export const prepareCgroups = async ({
   await writeFile(join(folder, parentsFile), memory ? paths.join('\n') : '.');
   // v2 limits swap on every kernel that has swap. The agent's own group may lack the file, as the root does.
   const swapFile = memory ? await groupFolder(join(memory, 'memory.memsw.limit_in_bytes')) : '/proc/swaps';
-  return { hasCgroupV1: memory !== undefined, canLimitSwap: existsSync(swapFile) };
+  return { hasCgroupV1: memory !== undefined, canLimitSwap: isPresent(swapFile) };
 };
 
 const killMembers = async (group: string): Promise<void> => {
   await writeFile(join(group, 'freezer.state'), 'THAWED', { flag: 'r+' }).catch(() => undefined);
-  const pids = (await readFile(join(group, 'cgroup.procs'), 'utf8').catch(() => '')).split('\n').map(Number);
-  for (const pid of pids.filter((each) => each > 1))
-    try {
-      process.kill(pid, 'SIGKILL');
-    } catch {
-      // It has exited.
-    }
+  const pids = ((await readFile(join(group, 'cgroup.procs'), 'utf8').catch(unlessAbsent)) ?? '')
+    .split('\n')
+    .map(Number);
+  for (const pid of pids.filter((each) => each > 1)) signalProcess(pid, 'SIGKILL');
 };
 
 /** Resolves with whether the group is gone. */
 const removeTree = async (group: string): Promise<boolean> => {
   await killMembers(group);
-  for (const entry of await readdir(group, { withFileTypes: true }).catch(() => []))
+  for (const entry of (await readdir(group, { withFileTypes: true }).catch(unlessAbsent)) ?? [])
     if (entry.isDirectory()) await removeTree(join(group, entry.name));
   return rmdir(group).then(
     () => true,
@@ -50,7 +49,7 @@ const removeTree = async (group: string): Promise<boolean> => {
 };
 
 export const removeContainerCgroups = async ({ id, folder, runtime }: Machine): Promise<void> => {
-  const record = await readFile(join(folder, parentsFile), 'utf8').catch(() => '');
+  const record = (await readFile(join(folder, parentsFile), 'utf8').catch(unlessAbsent)) ?? '';
   const parents = await Promise.all(record.split('\n').filter(Boolean).map(groupFolder));
   const groups = parents.flatMap((parent) =>
     [`shoal-${id}`, `shoal-${id}-monitor`].map((name) => join(parent, name)),

@@ -8,6 +8,7 @@ import { open, readdir, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { ShoalError } from '../../../proto/error.ts';
 import { GiB } from '../../../proto/units.ts';
+import { unlessAbsent } from '../../base/absent.ts';
 import { localFiles, type Machine, runFor, shell } from '../local/backend.ts';
 import { writeConfigFolder } from '../local/files.ts';
 import type { MachineSpec } from '../port.ts';
@@ -25,7 +26,9 @@ export const rootIdOf = async (folder: string): Promise<number> =>
 
 const drawRootId = async ({ folder }: Machine): Promise<number> => {
   const others = await readdir(dirname(folder));
-  const taken = await Promise.all(others.map((name) => rootIdOf(join(dirname(folder), name)).catch(() => 0)));
+  const taken = await Promise.all(
+    others.map((name) => rootIdOf(join(dirname(folder), name)).catch(unlessAbsent)),
+  );
   for (;;) {
     const id = randomInt(idBlocks.first, idBlocks.last + 1) * idsPerContainer;
     if (!taken.includes(id)) return id;

@@ -4,11 +4,12 @@
  * with `guest-sync-delimited`. https://www.qemu.org/docs/master/interop/qemu-ga-ref.html
  */
 import { randomInt } from 'node:crypto';
-import { closeSync, constants, existsSync, openSync, write } from 'node:fs';
+import { closeSync, constants, openSync, write } from 'node:fs';
 import { Socket } from 'node:net';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { ShoalError } from '../../../proto/error.ts';
+import { isPresent } from '../../base/absent.ts';
 import { deadline } from '../../base/deadline.ts';
 import type { Timers } from '../../runtime/ports.ts';
 import { agentBytesMax, agentLinesMax, agentTimeoutMs, programTimeoutMs } from '../limits.ts';
@@ -20,7 +21,7 @@ export const agentChardev = 'agent';
 export const agentPipes = [machineFiles.toAgent, machineFiles.fromAgent];
 
 export const createAgentPipes = async (folder: string): Promise<void> => {
-  const missing = agentPipes.filter((name) => !existsSync(join(folder, name)));
+  const missing = agentPipes.filter((name) => !isPresent(join(folder, name)));
   if (missing.length === 0) return;
   const { status, stderr } = await runProgram('mkfifo', ['-m', '600', ...missing], {
     timeoutMs: programTimeoutMs,

@@ -1,7 +1,8 @@
 /** Creates, changes and removes a machine's folder. */
-import { existsSync } from 'node:fs';
+
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
+import { isPresent } from '../../base/absent.ts';
 import { writeFileAtomic } from '../../base/atomic-file.ts';
 import { isDiskFull } from '../../base/disk-full.ts';
 import { removePath } from '../../base/durable-path.ts';
@@ -143,7 +144,7 @@ export const define = async (
   if (known && (await findMachineProcess(folder, id))) return known;
   checkDevices(machine.capabilities, spec);
   // Saved memory fits only the devices that it was saved with.
-  const isSuspended = known && existsSync(join(folder, machineFiles.memory));
+  const isSuspended = known && isPresent(join(folder, machineFiles.memory));
   const definition = redefined(
     known,
     isSuspended

@@ -1,8 +1,8 @@
 /** A machine's definition as machine.json stores it. */
 
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { ShoalError } from '../../../proto/error.ts';
+import { isPresent } from '../../base/absent.ts';
 import { loadDefinitionFile, saveDefinitionFile } from '../definition-file.ts';
 import { allDisksOf, defaultUserNic, isLocal } from '../devices.ts';
 import { diskIdsOf, nameDisks } from '../disk-names.ts';
@@ -79,7 +79,7 @@ const namesIfStopped = async (
   folder: string,
   machine: QemuDefinition,
 ): Promise<QemuDefinition['diskNames']> =>
-  existsSync(join(folder, machineFiles.memory)) || (await findMachineProcess(folder, machine.id))
+  isPresent(join(folder, machineFiles.memory)) || (await findMachineProcess(folder, machine.id))
     ? undefined
     : nameDisks(machine, diskIdsBySlot(machine));
 

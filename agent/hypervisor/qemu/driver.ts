@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { ShoalError } from '../../../proto/error.ts';
 import { MiB } from '../../../proto/units.ts';
+import { unlessAbsent } from '../../base/absent.ts';
 import { deadline } from '../../base/deadline.ts';
 import { keyedSerial } from '../../base/serial.ts';
 import { startReconciler } from '../../runtime/reconciler.ts';
@@ -153,7 +154,8 @@ export const openQemu: Driver<QemuSettings, Hypervisor> = async (parts, { direct
     machines.set(id, machine);
     return machine;
   };
-  const list = async (): Promise<string[]> => (await readdir(directory).catch(() => [])).filter(isMachineId);
+  const list = async (): Promise<string[]> =>
+    ((await readdir(directory).catch(unlessAbsent)) ?? []).filter(isMachineId);
   /** A copy's files are gone before it lets go of the lock, so any that are found under the lock are a dead agent's. */
   const clearLeftovers = async (id: string): Promise<void> => {
     if ((await copyFilesIn(folderOf(id))).length > 0 && locks.isIdle(id))

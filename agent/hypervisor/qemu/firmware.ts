@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ShoalError } from '../../../proto/error.ts';
+import { unlessAbsent } from '../../base/absent.ts';
 import { readFileIfExists, writeFileAtomic } from '../../base/atomic-file.ts';
 import { removePath, syncPath } from '../../base/durable-path.ts';
 import type { FirmwareStore } from '../firmware-port.ts';
@@ -60,7 +61,7 @@ export const prepareFirmware = async (machine: Machine, hardware: Hardware = {})
       `Cannot start machine ${machine.id} with UEFI: install the package ovmf`,
     );
   const [path, { template }] = [join(machine.folder, machineFiles[store]), ovmf[store]];
-  if ((await stat(path).catch(() => undefined))?.size !== (await stat(template)).size) {
+  if ((await stat(path).catch(unlessAbsent))?.size !== (await stat(template)).size) {
     const bytes = await readFile(template);
     await writeFileAtomic(path, hardware.secureBoot ? withCertificates(bytes) : bytes, { mode: 0o600 });
   }
@@ -72,7 +73,7 @@ export const readFirmware = async (folder: string, store: FirmwareStore): Promis
   if (store === 'tpmState') return readTpmState(folder);
   const path = join(folder, machineFiles[store]);
   const [own, template] = await Promise.all(
-    [path, ovmf[store].template].map((file) => stat(file).catch(() => undefined)),
+    [path, ovmf[store].template].map((file) => stat(file).catch(unlessAbsent)),
   );
   if (!own || own.size !== template?.size) return undefined;
   const bytes = await readFileIfExists(path);

@@ -4,10 +4,10 @@
  * The guest agent carries out commands in order, so a thaw also undoes a freeze whose answer is late or lost.
  */
 
-import { existsSync } from 'node:fs';
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { asShoalError, hasCode, ShoalError } from '../../../proto/error.ts';
+import { isPresent } from '../../base/absent.ts';
 import { serial } from '../../base/serial.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import { agentCallsMax, freezeTimeoutMs, frozenMsMax, thawWatchdogMs } from '../limits.ts';
@@ -99,7 +99,7 @@ export const openGuestAgent = (
     return await sendThaw().finally(freeze.watchdog.dismiss);
   };
   const recover = async (): Promise<void> => {
-    if (current || !existsSync(mark) || (await obstacle())) return;
+    if (current || !isPresent(mark) || (await obstacle())) return;
     // A thaw would run the guest's hooks once more.
     if (await isFrozen()) await sendThaw();
     else await rm(mark, { force: true });

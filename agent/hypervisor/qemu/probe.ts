@@ -1,5 +1,6 @@
 /** Can this host run QEMU machines, and how: found once, when the agent starts. */
 import { open, readFile } from 'node:fs/promises';
+import { unlessAbsent } from '../../base/absent.ts';
 import { programTimeoutMs } from '../limits.ts';
 import type { QemuSettings, Refusal } from '../port.ts';
 import { findProgram, runProgram } from '../program.ts';
@@ -47,7 +48,7 @@ export const probeQemu = async (wish: AccelSetting): Promise<QemuPrograms | Refu
     return { refusal: `${missing.join(' and ')} not found: install qemu-system-x86 and qemu-utils` };
   const accel = chooseAccel(wish, {
     kvmOpens: await opens('/dev/kvm'),
-    cpuinfo: await readFile('/proc/cpuinfo', 'utf8').catch(() => ''),
+    cpuinfo: (await readFile('/proc/cpuinfo', 'utf8').catch(unlessAbsent)) ?? '',
   });
   if (typeof accel !== 'string') return accel;
   const { status, stdout, stderr } = await runProgram(system, ['--version'], { timeoutMs: programTimeoutMs });

@@ -4,6 +4,7 @@ import { type FileHandle, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ShoalError } from '../../../proto/error.ts';
 import { MiB } from '../../../proto/units.ts';
+import { unlessAbsent } from '../../base/absent.ts';
 import { fillFileAtomic } from '../../base/atomic-file.ts';
 import { removePath } from '../../base/durable-path.ts';
 import { lackToContinue } from '../cpu.ts';
@@ -17,7 +18,7 @@ import { awaitMemory, describe, receiveMemory, sendMemory } from './migration.ts
 import { endProcess, powerOf } from './power.ts';
 import { slotOf } from './slots.ts';
 
-const exists = (path: string): Promise<boolean> => stat(path).then(Boolean, () => false);
+const exists = (path: string): Promise<boolean> => stat(path).catch(unlessAbsent).then(Boolean);
 
 export const suspend = async (machine: Machine, signal: AbortSignal): Promise<void> => {
   const path = join(machine.folder, machineFiles.memory);

@@ -3,6 +3,7 @@
  * kernel, is not: each host uses it if it can, so a machine moves between hosts with and without it.
  */
 import { stat } from 'node:fs/promises';
+import { unlessAbsent } from '../../base/absent.ts';
 import { machineUid } from '../confine/machine-user.ts';
 import { findMachineProcess } from '../machine-process.ts';
 import type { MachineDefinition } from '../port.ts';
@@ -36,7 +37,7 @@ const usesVhost = async (place: Place, definition: MachineDefinition): Promise<b
   if (!(await startsWithVhost(place, definition))) return false;
   const found = await findMachineProcess(place.folder, definition.id);
   if (!found) return true;
-  const node = await stat(`/proc/${found.pid}/root${vhostNode}`).catch(() => undefined);
+  const node = await stat(`/proc/${found.pid}/root${vhostNode}`).catch(unlessAbsent);
   return node?.uid === ((await machineUid(place.folder)) ?? 0);
 };
 

@@ -1,5 +1,4 @@
 /** Xen guests in PVH mode, from an agent in dom0, with `xl`. */
-import { existsSync } from 'node:fs';
 import { rm, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { writeFileAtomic } from '../../base/atomic-file.ts';
@@ -31,8 +30,14 @@ const xl = (machine: Machine, command: string): Promise<string> =>
   });
 
 /** The flags of `xl list`, such as `--p---`. Undefined if there is no such domain. */
-const stateOf = async (machine: Machine): Promise<string | undefined> =>
-  /\s([rbpscd-]{6})\s/.exec(await xl(machine, 'list').catch(() => ''))?.[1];
+const stateOf = async ({ id, folder }: Machine): Promise<string | undefined> => {
+  // With a name, `xl list` fails alike for a domain that is gone and for a Xen that does not answer.
+  const table = await runFor({ id, folder }, 'read the state', ['xl', 'list'], {
+    timeoutMs: 4 * programTimeoutMs,
+  });
+  const row = table.split('\n').find((line) => line.startsWith(`${domainName(id)} `));
+  return /\s([rbpscd-]{6})\s/.exec(row ?? '')?.[1];
+};
 
 const backend: Backend = {
   name: 'xen',
@@ -58,7 +63,11 @@ const backend: Backend = {
     };
   },
   // A new domain is paused until its devices are ready.
-  isUp: async (machine) => (await stateOf(machine))?.includes('p') === false,
+  isUp: (machine) =>
+    stateOf(machine).then(
+      (state) => state?.includes('p') === false,
+      () => false,
+    ),
   async setPaused(machine, _pid, isPaused) {
     if ((await stateOf(machine))?.includes('p') !== isPaused)
       await xl(machine, isPaused ? 'pause' : 'unpause');
@@ -66,9 +75,8 @@ const backend: Backend = {
   requestShutdown: async (machine) => void (await xl(machine, 'shutdown')),
   kill: async (machine) => void (await xl(machine, 'destroy')),
   async cleanUp(machine) {
-    if (!existsSync(shortFolder(machine.id))) return;
     if (await stateOf(machine)) await xl(machine, 'destroy');
-    await rm(shortFolder(machine.id));
+    await rm(shortFolder(machine.id), { force: true });
   },
 };
 

@@ -45,7 +45,6 @@ export const simFiles = (host: Host, { files, ailments }: Box): Files => {
     rewrite: write,
     makePrivate: async () => {},
     exists,
-    has: exists,
     list: async (folder) =>
       below(folder).flatMap((path) => (dirname(path) === folder ? path.slice(folder.length + 1) : [])),
     makeFolder: async () => {},

@@ -4,12 +4,14 @@
  * It runs as a daemon without a master process, which would double the memory of an idle load balancer.
  */
 import { hash } from 'node:crypto';
-import { readFileSync, statSync } from 'node:fs';
+import { statSync } from 'node:fs';
 import { chmod, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { KiB, MiB } from '../../../../proto/units.ts';
+import { unlessAbsent } from '../../../base/absent.ts';
 import { createCgroups, removeCgroups } from '../../../base/cgroup.ts';
 import { commandEnv, run } from '../../../base/command.ts';
+import { oldestFirst, processFile, signalProcess } from '../../../base/processes.ts';
 import { enterCleanly, probeUidRange, type UidRange } from '../../../base/unprivileged.ts';
 import type { Log } from '../../../runtime/ports.ts';
 import type { BalancerSpec } from '../../spec/balancer-spec.ts';
@@ -83,26 +85,16 @@ export const endHaproxies = async ({ namespace, folder }: ProxySite): Promise<vo
 };
 
 /** The process stops listening, and exits with its last connection. */
-export const drain = (pid: number): void => {
-  try {
-    process.kill(pid, 'SIGUSR1');
-  } catch {
-    // It has exited already.
-  }
-};
+export const drain = (pid: number): void => signalProcess(pid, 'SIGUSR1');
 
 /** Without the pages that it shares with other processes. 0 if it has exited. */
-export const privateBytesOf = (pid: number): number => {
-  try {
-    return Number(/^RssAnon:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1] ?? 0) * KiB;
-  } catch {
-    return 0;
-  }
-};
+export const privateBytesOf = (pid: number): number =>
+  Number(/^RssAnon:\s+(\d+)/m.exec(processFile(pid, 'status'))?.[1] ?? 0) * KiB;
 
-/** The process that was started last, if it still runs. */
+/** The process that was started last, if it still runs. Without a pid file, that is the youngest. */
 export const newestPid = async (site: ProxySite): Promise<number | undefined> => {
-  const pid = Number(await readFile(fileOf(site, haproxyFiles.pid), 'utf8').catch(() => ''));
+  const pid = Number(await readFile(fileOf(site, haproxyFiles.pid), 'utf8').catch(unlessAbsent));
+  if (!(pid > 0)) return oldestFirst(findHaproxies(site.namespace)).at(-1);
   return isHaproxyIn(pid, site.namespace) ? pid : undefined;
 };
 
