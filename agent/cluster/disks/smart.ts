@@ -3,6 +3,7 @@ import { execFile } from 'node:child_process';
 import type { DiskDevice } from '../../../proto/rest/cluster/host.ts';
 import { secondMs } from '../../../proto/units.ts';
 import { commandEnv } from '../../base/command.ts';
+import { type AtaMeasure, ataRules } from './ata-attributes.ts';
 
 /** Of the endurance that the maker states. The rest lasts long enough to get a new disk. */
 const wornPercent = 90;
@@ -14,18 +15,6 @@ const nvmeTemperatureBit = 2;
 const scsiWarning = { asc: 0x0b, temperatures: [0x01, 0x0a, 0x0b, 0x0c, 0x0d] };
 const textCharsMax = 64;
 const timeoutMs = 30 * secondMs;
-
-/** By the names in smartmontools' drive database, because makers use the numbers differently. Their raw values count sectors. */
-const ataUnreadable = ['Current_Pending_Sector', 'Offline_Uncorrectable', 'Reported_Uncorrect'];
-/** Western Digital and SanDisk have `Media_Wearout_Indicator` under this number, and count it up from 0. */
-const ataRisingWearId = 230;
-/** Their normalised values fall from 100. */
-const ataLifeLeft = [
-  'Wear_Leveling_Count',
-  'Media_Wearout_Indicator',
-  'SSD_Life_Left',
-  'Percent_Lifetime_Remain',
-];
 
 const at = (value: unknown, path: string): unknown =>
   path.split('.').reduce((inner, key) => (inner as Record<string, unknown> | undefined)?.[key], value);
@@ -44,8 +33,6 @@ const listAt = (value: unknown, path: string): unknown[] => {
   const found = at(value, path);
   return Array.isArray(found) ? found : [];
 };
-/** `raw.value` may pack several counters into its 48 bits. The text begins with the one that the name means. */
-const countOf = (row: unknown): number => Number.parseInt(textAt(row, 'raw.string') ?? '', 10) || 0;
 
 /** ATA's "Percentage Used Endurance Indicator". Unlike the attributes, it means the same for every maker. */
 const standardWearIn = (report: unknown): number | undefined => {
@@ -56,40 +43,34 @@ const standardWearIn = (report: unknown): number | undefined => {
   );
 };
 
-const wearBy = (row: unknown): number => {
-  const [left = 100, raw] = [numberAt(row, 'value'), countOf(row)];
-  // Some firmware of Kingston's A400 counts the value up, and has what is left in the raw one.
-  if (textAt(row, 'name') === 'SSD_Life_Left') return 100 - Math.max(left, raw <= 100 ? raw : 0);
-  // A disk that does not keep an attribute leaves both at 0.
-  return left === 0 && raw === 0 ? 0 : 100 - left;
-};
+const ataMeasures = (report: unknown, measure: AtaMeasure): number[] =>
+  listAt(report, 'ata_smart_attributes.table').flatMap((row) => {
+    const rule = ataRules.get(textAt(row, 'name') ?? '');
+    if (rule?.measure !== measure) return [];
+    return rule.read({
+      id: numberAt(row, 'id'),
+      value: numberAt(row, 'value'),
+      // `raw.value` may pack several counters into its 48 bits.
+      raw: textAt(row, 'raw.string') ?? '',
+      family: textAt(report, 'model_family') ?? '',
+    });
+  });
 
 const problemsIn = (report: unknown): string[] => {
-  const attributes = (names: readonly string[]): unknown[] =>
-    listAt(report, 'ata_smart_attributes.table').filter((row) => names.includes(textAt(row, 'name') ?? ''));
-  const counts = (names: readonly string[]): number[] => attributes(names).map(countOf);
   const nvme = at(report, 'nvme_smart_health_information_log');
 
   const unreadable = highest([
     numberAt(nvme, 'media_errors'),
-    ...counts(ataUnreadable),
+    ...ataMeasures(report, 'unreadable'),
     ...['read', 'write', 'verify'].map((kind) =>
       numberAt(report, `scsi_error_counter_log.${kind}.total_uncorrected_errors`),
     ),
   ]);
-  const remapped = highest([
-    numberAt(report, 'scsi_grown_defect_list'),
-    ...counts(['Reallocated_Sector_Ct']),
-  ]);
+  const remapped = highest([numberAt(report, 'scsi_grown_defect_list'), ...ataMeasures(report, 'remapped')]);
   const wear = highest([
     numberAt(nvme, 'percentage_used'),
     numberAt(report, 'scsi_percentage_used_endurance_indicator'),
-    standardWearIn(report) ??
-      highest(
-        attributes(ataLifeLeft)
-          .filter((row) => numberAt(row, 'id') !== ataRisingWearId)
-          .map(wearBy),
-      ),
+    standardWearIn(report) ?? highest(ataMeasures(report, 'wear')),
   ]);
   const isOnlyHot =
     numberAt(nvme, 'critical_warning') === nvmeTemperatureBit ||
