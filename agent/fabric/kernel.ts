@@ -15,7 +15,7 @@ import { applyDnsmasq, hasPlannedFiles } from './system/dnsmasq.ts';
 import { applyEntries, applyProxies, entryChecks } from './system/entries.ts';
 import { openHostSide } from './system/host-side.ts';
 import { applyLinks, type LinkContext, linkCheck } from './system/links.ts';
-import { openNamespaces } from './system/namespaces.ts';
+import { heldNamespaces, openNamespaces } from './system/namespaces.ts';
 import { namespaceInodeOf } from './system/processes.ts';
 import { openRuleset, type Ruleset } from './system/rulesets.ts';
 import { applyShaping, shapingChecks } from './system/shaping.ts';
@@ -63,12 +63,20 @@ const runsIn = (pid: number | undefined, { inode }: Namespace): boolean =>
 /** Stands for the host's own namespace among those that an audit reads. */
 const hostName = 'host';
 
+/** Several agents may share a machine. */
+const tagOf = (dataDirectory: string): string =>
+  createHash('sha256').update(realpathSync(dataDirectory)).digest('hex').slice(0, 12);
+const runDirectoryOf = (tag: string): string => `/run/shoal-net-${tag}`;
+
+/** Changes nothing. Undefined while the host has no port. */
+export const findSwitch = (dataDirectory: string): Namespace | undefined =>
+  heldNamespaces(runDirectoryOf(tagOf(dataDirectory))).get(switchNamespace);
+
 export const openKernel = (dataDirectory: string): Kernel => {
-  // Several agents may share a machine.
-  const tag = createHash('sha256').update(realpathSync(dataDirectory)).digest('hex').slice(0, 12);
+  const tag = tagOf(dataDirectory);
   const hostPrefix = `s${tag.slice(0, 7)}`;
   const wireguardLink = `${hostPrefix}wg`;
-  const runDirectory = `/run/shoal-net-${tag}`;
+  const runDirectory = runDirectoryOf(tag);
   const held = openNamespaces(runDirectory);
   const applied = new Map<string, AppliedNamespace>();
   const rulesets = new Map<string, Ruleset & Pick<Namespace, 'pid'>>();

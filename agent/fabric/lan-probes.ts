@@ -2,6 +2,7 @@
  * Do frames pass between this host's servers and its physical networks? The interface must have a carrier. And the edge,
  * which sits behind the switch as the servers do, asks the gateway and the other hosts by ARP. A gateway may be down or
  * may never have existed, so silence counts only if the host itself, or another host, gets an answer.
+ * ARP passes an IP firewall, so on a bridge of the host an IP packet is tried too.
  */
 import { Type } from 'typebox';
 import { type CheckResult, hostFinding } from '../../proto/finding.ts';
@@ -12,7 +13,9 @@ import { type PathWatch, startPathWatch } from '../runtime/path-watch.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import type { FabricSight } from './fabric-parts.ts';
 import type { NetworkSystem } from './network-system.ts';
+import { switchNamespace } from './plan/namespace-plan.ts';
 import { isLan } from './spec/topology.ts';
+import { droppedOnBridge } from './system/bridge-firewall.ts';
 import { inside } from './system/command.ts';
 
 const method = 'lan.ask';
@@ -33,7 +36,7 @@ const checkQuestion = checker(
 export interface LanProbeParts {
   readonly runtime: Runtime;
   readonly rpc: Rpc;
-  readonly system: Pick<NetworkSystem, 'firstToAnswer' | 'hasCarrier'>;
+  readonly system: Pick<NetworkSystem, 'firstToAnswer' | 'hasCarrier' | 'isDroppedOnBridge'>;
   sight(): FabricSight;
 }
 
@@ -57,7 +60,7 @@ export const startLanProbes = ({ runtime, rpc, system, sight }: LanProbeParts): 
     return (await asking?.catch(() => undefined)) ?? null;
   });
 
-  const probe = async (networkId: string, signal: AbortSignal): Promise<CheckResult | undefined> => {
+  const probeFrames = async (networkId: string, signal: AbortSignal): Promise<CheckResult | undefined> => {
     const lan = sight().paths.lans.get(networkId);
     if (!lan) return undefined;
     const { physicalNetwork, hostInterface, hostIds } = lan;
@@ -77,6 +80,22 @@ export const startLanProbes = ({ runtime, rpc, system, sight }: LanProbeParts): 
     const question = { networkId, physicalNetwork, addresses };
     const told = witness && (await rpc.request(witness, method, question, { timeoutMs: answerMs, signal }));
     return typeof told === 'string' ? found(`${silence}, but other hosts reach ${told}`) : undefined;
+  };
+
+  const probeFirewall = async (networkId: string): Promise<CheckResult | undefined> => {
+    const { paths, namespaces } = sight();
+    const [crossing, switched] = [paths.lans.get(networkId)?.crossing, namespaces.get(switchNamespace)];
+    return crossing && switched && (await system.isDroppedOnBridge(switched, crossing, 'agent'))
+      ? hostFinding('LAN_UNREACHABLE', droppedOnBridge(crossing))
+      : undefined;
+  };
+
+  /** One that cannot be tried does not hide what the other finds. */
+  const probe = async (networkId: string, signal: AbortSignal): Promise<CheckResult | undefined> => {
+    const results = await Promise.allSettled([probeFrames(networkId, signal), probeFirewall(networkId)]);
+    for (const result of results) if (result.status === 'fulfilled' && result.value) return result.value;
+    for (const result of results) if (result.status === 'rejected') throw result.reason;
+    return undefined;
   };
 
   const targets = (): string[] => [...sight().paths.lans.keys()];

@@ -9,6 +9,7 @@ import { openBalancers } from './balancer/open-balancers.ts';
 import { openInnerSocket } from './encryption/inner-socket.ts';
 import { openGuestServices } from './guest-services/guest-services.ts';
 import { openKernel } from './kernel.ts';
+import { isDroppedOnBridge } from './system/bridge-firewall.ts';
 import { connectionTableProblems } from './system/connection-table.ts';
 import { openDatagrams } from './system/datagrams.ts';
 import { addressSummary, readHostAddresses } from './system/host-addresses.ts';
@@ -33,6 +34,7 @@ const calls = {
   wireguardRefusal,
   hasCarrier,
   firstToAnswer,
+  isDroppedOnBridge,
   run,
   resolvers: (): string[] => getServers().filter(isIP),
 };

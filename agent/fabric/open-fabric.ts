@@ -133,6 +133,7 @@ export const openFabric = async (
     try {
       const failures = new Failures();
       const plan = await makePlan(failures);
+      state.crossings = [...(plan.paths?.lans.values() ?? [])].flatMap(({ crossing }) => crossing ?? []);
       const planned = localPorts();
       // A full disk must not keep a rule change from taking effect.
       const unsaved = await store().then(

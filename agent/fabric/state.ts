@@ -10,6 +10,7 @@ import { decodeCheckedJson, encodeCheckedJson } from '../base/checked-json.ts';
 import { type Files, systemFiles } from '../base/files.ts';
 import type { Log } from '../runtime/ports.ts';
 import type { Indexes } from './plan/indexes.ts';
+import type { BridgeCrossing } from './plan/paths.ts';
 import type { Bandwidth, PortDevice } from './port.ts';
 import type { NetworkHost, PortRef, PortSpec, Topology } from './spec/topology.ts';
 
@@ -29,6 +30,8 @@ export interface FabricState {
   /** By load balancer, for the time until a restarted agent's monitors have started. */
   readonly failedUdpMembers: Record<string, readonly string[]>;
   indexes: Indexes;
+  /** Those of the last plan, for `shoal doctor`. */
+  crossings?: readonly BridgeCrossing[];
 }
 
 export const emptyState = (): FabricState => ({

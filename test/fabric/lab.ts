@@ -142,6 +142,7 @@ export const openLab = async (hostIds, settings = {}) => {
       );
       lab.hosts[self].serveMetadata((port, _, response) => response.end(port.id));
     },
+    directories,
     /** The host gets the setting `encryptOverlay`, and publishes its record. */
     encrypt(hostId, facts = {}) {
       const at = hostIds.indexOf(hostId);

@@ -96,6 +96,8 @@ test('LAN probes: a firewall on the bridge and a pulled cable are named, and an 
   await dropping('bridge', 'forward', '');
   await says(watch, /^LAN_UNREACHABLE Its servers get no answer .* the host itself reaches 203.0.113.1$/);
   await internet.sh('ip address flush dev eth0');
+  await says(watch, /^LAN_UNREACHABLE The host's firewall drops .* bridge outside\./);
+  await sh('nft delete table bridge fault');
   await says(watch, /^$/);
   await internet.sh('ip link set eth0 down');
   await says(watch, /^LAN_UNREACHABLE Interface outside has no carrier/);

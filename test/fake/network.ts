@@ -63,6 +63,7 @@ export const fakeNetwork = (
     openInnerSocket: () => ({ follow: async () => {}, listen: nothing, send: nothing, close: nothing }),
     wireguardRefusal: async () => undefined,
     hasCarrier: async () => true,
+    isDroppedOnBridge: async () => false,
     firstToAnswer: async () => undefined,
     run: async () => call('nft').then(() => ''),
     resolvers: () => [],

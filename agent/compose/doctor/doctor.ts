@@ -11,6 +11,7 @@ import { defaultAddress } from '../own-address.ts';
 import { checkConfigFile } from '../settings.ts';
 import { fileFaultOf } from '../start-faults.ts';
 import { type Check, fail, ok, warn } from './check.ts';
+import { checkBridges } from './firewall-checks.ts';
 import { checkOtherHosts, checkPorts, checkStoragePort } from './network-checks.ts';
 import {
   checkDisk,
@@ -60,6 +61,7 @@ const checkMember = async (runtime: Runtime, directory: string): Promise<Check[]
     pid
       ? ok('agent', `Running as process ${pid}`)
       : warn('agent', 'Not running. Run `systemctl start shoal`.'),
+    ...(await checkBridges(runtime, directory)),
     ...(await checkOtherHosts(runtime, directory, config)),
   ];
 };

@@ -3,7 +3,7 @@ import type { HostId } from '../../../proto/ids.ts';
 import { contains, versionOf } from '../spec/addresses.ts';
 import { hostsOfPort, type NetworkSpec } from '../spec/topology.ts';
 import { edgeLinkName, edgeNamespace } from './edge.ts';
-import type { HostView, Tunnel } from './host-view.ts';
+import { type HostView, localPortsOn, type Tunnel, uplinkName } from './host-view.ts';
 
 export interface TunnelPath extends Tunnel {
   /** The largest of the networks that have a port on that host. */
@@ -12,11 +12,22 @@ export interface TunnelPath extends Tunnel {
   readonly wireguard?: { readonly port: number | undefined };
 }
 
+/** A packet that a server of this host could send across one of the host's bridges. */
+export interface BridgeCrossing {
+  readonly physicalNetwork: string;
+  readonly bridge: string;
+  /** The switch's link to the bridge. */
+  readonly uplink: string;
+  readonly source: string;
+  readonly destination: string;
+}
+
 export interface LanPath {
   readonly physicalNetwork: string;
   readonly hostInterface: string;
   /** Where this host has an address of its own behind the switch. */
   readonly edge?: { readonly namespace: string; readonly link: string };
+  readonly crossing?: BridgeCrossing;
   /** Other machines that should answer there: the gateway, and the hosts that are up. */
   readonly addresses: readonly string[];
   /** The hosts that are up and have the physical network. */
@@ -44,6 +55,24 @@ const tunnelPaths = (view: HostView): Paths['tunnels'] => {
   return paths;
 };
 
+/** By default, the host's IP firewall does not see the tagged frames of VLAN networks. */
+const crossingOf = (view: HostView, network: NetworkSpec): BridgeCrossing | undefined => {
+  if (network.segment.type !== 'flat') return undefined;
+  const { physicalNetwork } = network.segment;
+  const link = view.uplinks.get(physicalNetwork);
+  const own = [view.snatPorts[network.id], ...localPortsOn(view, network)]
+    .flatMap((port) => port?.fixedIps ?? [])
+    .find(({ address }) => versionOf(address) === 4);
+  if (!link?.isBridge || !own) return undefined;
+  return {
+    physicalNetwork,
+    bridge: link.hostInterface,
+    uplink: uplinkName(view, physicalNetwork),
+    source: own.address,
+    destination: network.subnets.find(({ id }) => id === own.subnetId)?.gatewayIp ?? own.address,
+  };
+};
+
 const lanPath = (view: HostView, network: NetworkSpec): LanPath | undefined => {
   if (network.segment.type === 'vxlan' || !network.adminStateUp) return undefined;
   const { physicalNetwork } = network.segment;
@@ -53,9 +82,11 @@ const lanPath = (view: HostView, network: NetworkSpec): LanPath | undefined => {
   const own = view.snatPorts[network.id]?.fixedIps.find(({ address }) => versionOf(address) === 4);
   const subnet = network.subnets.find(({ id }) => id === own?.subnetId);
   const known = [subnet?.gatewayIp ?? [], ...peers.map(([, peer]) => peer.addresses ?? [])].flat();
+  const crossing = crossingOf(view, network);
   return {
     physicalNetwork,
     hostInterface: uplink.hostInterface,
+    ...(crossing && { crossing }),
     ...(subnet && { edge: { namespace: edgeNamespace(network), link: edgeLinkName(view, network) } }),
     addresses: [...new Set(known)].filter(
       (address) =>

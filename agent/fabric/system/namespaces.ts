@@ -49,15 +49,21 @@ const startHolder = async (title: string, [program = '', ...args]: readonly stri
 
 const membersOf = (inode: string): number[] => allPids().filter((pid) => namespaceInodeOf(pid) === inode);
 
-export const openNamespaces = (runDirectory: string): Namespaces => {
-  const folderOf = (name: string): string => join(runDirectory, name);
-  const titleOf = (name: string): string => `${basename(runDirectory)}/${name}`;
+/** By name, those that have a holder now. */
+export const heldNamespaces = (runDirectory: string): Map<string, Namespace> => {
   const held = new Map<string, Namespace>();
   for (const pid of allPids()) {
     const [title = ''] = argumentsOf(pid);
-    if (title.startsWith(titleOf('')) && isRootProcess(pid))
+    if (title.startsWith(`${basename(runDirectory)}/`) && isRootProcess(pid))
       held.set(basename(title), { pid, inode: namespaceInodeOf(pid) });
   }
+  return held;
+};
+
+export const openNamespaces = (runDirectory: string): Namespaces => {
+  const folderOf = (name: string): string => join(runDirectory, name);
+  const titleOf = (name: string): string => `${basename(runDirectory)}/${name}`;
+  const held = heldNamespaces(runDirectory);
 
   const inodeFileOf = (name: string): string => join(folderOf(name), 'inode');
   const recordedInode = (name: string): Promise<string | undefined> =>

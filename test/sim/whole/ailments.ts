@@ -17,7 +17,7 @@ export interface Ailments {
   failing: Record<string, number>;
   /** As SMART reports it. */
   wornPercent: number;
-  lan?: 'pulled cable' | 'wrong VLAN' | 'firewall on the bridge';
+  lan?: 'pulled cable' | 'wrong VLAN' | 'firewall on the bridge' | 'forward chain';
 }
 
 export const healthy = (): Ailments => ({ isReadOnly: false, slowMs: 0, failing: {}, wornPercent: 0 });

@@ -120,7 +120,7 @@ const offLan = (lan) => [
 ];
 /** They do nothing in a run without a LAN. */
 export const lanFaults = Object.fromEntries(
-  ['pulled cable', 'wrong VLAN', 'firewall on the bridge'].map(offLan),
+  ['pulled cable', 'wrong VLAN', 'firewall on the bridge', 'forward chain'].map(offLan),
 );
 
 const sicknesses = ['read-only disk', 'failing calls', 'no programs anywhere'];

@@ -86,6 +86,10 @@ export const withLan = (host: Host, box: Box, network) => {
       lans: [lanCidr],
     }),
     hasCarrier: async () => hasCarrier(box),
+    async isDroppedOnBridge() {
+      mayFail(host, box.ailments, 'program', 'nft');
+      return ['firewall on the bridge', 'forward chain'].includes(box.ailments.lan);
+    },
     // With `enter` it asks from behind the bridge.
     firstToAnswer: (_link, asked, enter) =>
       firstToAnswer(host, box, asked, enter && box.ailments.lan === 'firewall on the bridge'),

@@ -37,6 +37,7 @@ const isNamed = {
   'pulled cable': lanNamed,
   'wrong VLAN': found('LAN_UNREACHABLE'),
   'firewall on the bridge': lanNamed,
+  'forward chain': lanNamed,
   'flipped bit': fileNamed,
   'wrong key': (box: Box) => hasEnded(box, basename(box.damagedFile)),
   clone(box: Box) {
