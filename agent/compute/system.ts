@@ -3,7 +3,7 @@ import { type Files, systemFiles } from '../base/files.ts';
 import { type Gauges, systemGauges } from '../base/gauges.ts';
 import type { DeviceBuses } from '../hypervisor/passthrough/device.ts';
 import { findDevices } from '../hypervisor/passthrough/find-devices.ts';
-import { giveBack } from '../hypervisor/passthrough/take-devices.ts';
+import { giveBack, tryReset } from '../hypervisor/passthrough/take-devices.ts';
 import { openDrivers } from '../hypervisor/registry.ts';
 import { openDiskSpace } from './capacity/disk-space.ts';
 import type { OfferFiles } from './device/offer-file.ts';
@@ -22,7 +22,7 @@ export interface ComputeSystem {
 
 export const computeSystem: ComputeSystem = {
   files: systemFiles,
-  buses: { find: findDevices, giveBack },
+  buses: { find: findDevices, tryReset, giveBack },
   gauges: systemGauges,
   openDrivers,
   openDiskSpace,

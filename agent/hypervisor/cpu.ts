@@ -71,3 +71,5 @@ export const lackToContinue = (offer: CpuOffer, cpu: CpuInUse): string | undefin
 
 /** Enough for 64 TiB. More would only keep guests from hosts that join later. */
 export const addressBitsMax = 46;
+/** Pages of 1 GiB. Without them, OVMF uses 40 address bits at most. */
+export const hugePagesFeature = 'pdpe1gb';

@@ -54,6 +54,8 @@ const offerDevice = async (
     devices.map((device) => ({ host, ...device })),
   );
   say(`A flavor asks for it with --spec pci_passthrough:alias=${name}:1`);
+  if (devices.some(({ bus }) => bus === 'pci'))
+    say('The guest sees it as PCI Express only if its image has hw_machine_type=q35. Most GPUs need that.');
 };
 
 export const hostDeviceCommands = (host: Command): void => {
@@ -66,7 +68,7 @@ export const hostDeviceCommands = (host: Command): void => {
   online(
     device
       .command('offer <host> <address>')
-      .description('let servers have a device, with its whole IOMMU group'),
+      .description('let servers have a device, with its whole card and IOMMU group'),
   )
     .requiredOption('--as <name>', 'the name that flavors ask for; give equal devices the same')
     .action(offerDevice);

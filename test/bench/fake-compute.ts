@@ -21,6 +21,6 @@ if (process.argv[1] === agentMain && process.argv[2] === 'run') {
     iommuGroup,
     pci,
   }));
-  const buses = { find: async () => devices, giveBack: async () => {} };
+  const buses = { find: async () => devices, tryReset: async () => {}, giveBack: async () => {} };
   Object.assign(systemMachine, { hypervisor: { ...fakeComputeSystem, buses } });
 }

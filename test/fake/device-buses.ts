@@ -15,5 +15,6 @@ export const fakeGpu = (bus: number): FoundDevice[] =>
 
 export const fakeBuses = (found: readonly FoundDevice[] = []): DeviceBuses => ({
   find: async () => [...found],
+  tryReset: async () => {},
   giveBack: async () => {},
 });

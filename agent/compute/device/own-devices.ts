@@ -3,7 +3,7 @@
  * holds is stored only in its machine's definition, which cannot change under a process and ends with the machine.
  * Offers and those definitions change under one lock, so no two machines ever name the same device.
  */
-import { ShoalError } from '../../../proto/error.ts';
+import { hasCode, ShoalError } from '../../../proto/error.ts';
 import { type CheckResult, hostFinding } from '../../../proto/finding.ts';
 import type { HostDevice } from '../../../proto/rest/cluster/host-device.ts';
 import { secondMs } from '../../../proto/units.ts';
@@ -32,7 +32,7 @@ type Define = (devices: Pick<MachineSpec, 'passedDevices'>) => Promise<MachineDe
 
 export interface OwnDevices {
   list(): Promise<HostDevice[]>;
-  /** Idempotent. Resolves with the device's group. */
+  /** Idempotent. Resolves with all that is offered with the device. */
   offer(address: string, name: string): Promise<HostDevice[]>;
   /** Throws NOT_FOUND, or CONFLICT while a server needs the device. */
   withdraw(address: string): Promise<void>;
@@ -92,6 +92,13 @@ export const openOwnDevices = (
     if (!qemu) throw new ShoalError('CONFLICT', `Cannot offer ${address}: the host does not run QEMU`);
     const stock = await takeStock('all');
     const planned = planOffer(stock, address, name);
+    if (!stock.offers.includes(planned))
+      await buses
+        .tryReset(stock.found.filter((found) => hasFunction(planned, found)))
+        .catch((error: unknown) => {
+          if (!hasCode(error, 'CONFLICT', 'TIMEOUT')) throw error;
+          throw new ShoalError('CONFLICT', `Cannot offer ${address}: ${(error as Error).message}`);
+        });
     await offers.save([...new Set([...stock.offers, planned])]);
     last = { ...stock, offers: offers.list() };
     keepChecking();

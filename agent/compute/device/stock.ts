@@ -7,10 +7,10 @@ import {
   busOf,
   type DeviceIdentity,
   type FoundDevice,
-  groupOf,
   hasFunction,
   obstacleOf,
   type PassedDevice,
+  unitOf,
   whyUnusable,
 } from '../../hypervisor/passthrough/device.ts';
 import type { MachineDefinition } from '../../hypervisor/port.ts';
@@ -32,7 +32,7 @@ export const offerAt = ({ offers }: Stock, address: string | undefined): PassedD
 
 /** Whoever has a USB controller has all that is plugged into it. */
 const whyNotOffer = (stock: Stock, device: FoundDevice): string | undefined => {
-  const group = groupOf(device, stock.found).map(({ address }) => address);
+  const group = unitOf(device, stock.found).map(({ address }) => address);
   const plugged = stock.found.find(
     ({ address, usb }) => group.includes(usb?.controller ?? '') && offerAt(stock, address),
   );
@@ -75,11 +75,12 @@ export const planOffer = (stock: Stock, address: string, name: string): PassedDe
       `The host has no device ${JSON.stringify(address)}. See "shoal host device list"`,
     );
   const refusal = (why: string): ShoalError => new ShoalError('CONFLICT', `Cannot offer ${address}: ${why}`);
+  const same = offerAt(stock, address);
+  if (same?.name === name && !whyUnusable(same, stock.found)) return same;
   const why = whyNotOffer(stock, device);
   if (why) throw refusal(why);
-  const group = groupOf(device, stock.found);
+  const group = unitOf(device, stock.found);
   const [known] = group.flatMap((member) => offerAt(stock, member.address) ?? []);
-  if (known?.name === name && !whyUnusable(known, stock.found)) return known;
   if (known) throw refusal(`${addressesOf([known])[0]} is offered as ${known.name}. Withdraw that first`);
   if (stock.offers.length >= offeredDevicesMax)
     throw refusal(`a host offers at most ${offeredDevicesMax} devices`);

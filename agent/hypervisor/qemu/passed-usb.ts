@@ -64,6 +64,8 @@ export const syncUsbDevices = async (machine: Machine, definition: MachineDefini
       name: string;
     }[];
     for (const [at, device] of devices.entries()) {
+      // It may well be working in the guest.
+      if (all.some(({ address, hungAt }) => hungAt && addressesOf([device]).includes(address))) continue;
       const prefix = `${controller}${at}-`;
       const node = all.find((found) => hasFunction(device, found))?.usb?.node;
       const wanted = `${prefix}${node?.replace(':', '-')}`;

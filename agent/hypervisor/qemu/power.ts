@@ -28,7 +28,7 @@ import { limitBandwidth } from './cpu-bandwidth.ts';
 import type { QemuDefinition } from './definition.ts';
 import { prepareFirmware } from './firmware.ts';
 import { grant, type Machine, prepareDevice, requireDefinition } from './machine.ts';
-import { passedPciArguments } from './passed-pci.ts';
+import { offerForPci, passedPciArguments } from './passed-pci.ts';
 import { passedUsbArguments, syncUsbDevices } from './passed-usb.ts';
 import { startsWithVhost, vhostNode } from './tap-options.ts';
 import { applyLimits } from './throttle.ts';
@@ -111,6 +111,7 @@ const launch = async (
   for (const device of devicesOf(definition))
     devices.push(...(await prepareDevice(machine, definition, device)));
   const functions = await takeDevices(definition.passedDevices);
+  const offer = offerForPci(programs.offer, functions);
   // User-mode NICs need the host's network, which the data plane's namespace cannot reach.
   const isUserMode = definition.nics.some(({ link }) => link.kind === 'user');
   const networkNamespace = isUserMode ? undefined : await machine.fabric?.namespace(starting);
@@ -119,8 +120,8 @@ const launch = async (
     command: [
       ...tpmPrefix(definition.hardware),
       programs.system,
-      ...qemuArguments(programs, definition, devices),
-      ...passedPciArguments(functions, definition.hardware),
+      ...qemuArguments({ ...programs, offer }, definition, devices),
+      ...passedPciArguments(functions, definition.hardware, { offer, memoryMiB: definition.memoryMiB }),
       ...passedUsbArguments(definition),
       ...extra,
     ],

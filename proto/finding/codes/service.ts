@@ -68,7 +68,7 @@ export const serviceCodes = {
     'Remove the cause that the finding names, or migrate or delete the server yourself.',
   ),
   DEVICE_UNUSABLE: warning(
-    'A PCI or USB device for servers is gone, has changed, or is in use by its host',
+    'A PCI or USB device for servers is gone, has changed, does not answer, or is in use by its host',
     'See "shoal host device list". Put the device back, or withdraw it and offer it at its new address.',
   ),
   SERVERS_RETURNING: info('Servers are moving back to a host after its maintenance', endsByItself),

@@ -38,7 +38,7 @@ export const hostDeviceRoutes = {
     answer: HostDevices,
     status: 200,
   }),
-  /** Offers the device's whole IOMMU group, and answers with that. 409 if something stands in the way. */
+  /** Offers the device's whole card and IOMMU group, and answers with those. 409 if something stands in the way. */
   offerHostDevice: route({
     ...common,
     name: 'offerHostDevice',

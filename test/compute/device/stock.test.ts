@@ -1,7 +1,5 @@
 /** What a host can offer, read from a copy of sysfs, and how a flavor asks for it. */
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { basename, dirname, join } from 'node:path';
+import { rmSync } from 'node:fs';
 import test from 'ava';
 import { checkExtraSpec } from '../../../agent/compute/api/extra-specs.ts';
 import { listStock, planOffer } from '../../../agent/compute/device/stock.ts';
@@ -9,41 +7,16 @@ import { aliasKey, deviceNamesOf } from '../../../agent/compute/record/passed-de
 import { whyUnusable } from '../../../agent/hypervisor/passthrough/device.ts';
 import { findDevices } from '../../../agent/hypervisor/passthrough/find-devices.ts';
 import { passedPciArguments } from '../../../agent/hypervisor/qemu/passed-pci.ts';
+import { fakeSysfs } from '../../fake/sysfs.ts';
 import { prng } from '../../sim/prng.ts';
 
-const root = mkdtempSync(join(tmpdir(), 'shoal-sysfs-'));
-const place = (path) => {
-  mkdirSync(dirname(join(root, path)), { recursive: true });
-  return join(root, path);
-};
-const link = (target, path) => symlinkSync(join(root, target), place(path));
-const add = (folder, list, files = { uevent: '' }) => {
-  for (const [name, text] of Object.entries(files)) writeFileSync(place(`${folder}/${name}`), `${text}\n`);
-  if (list) link(folder, `sys/${list}/${basename(folder)}`);
-  return folder;
-};
-const pci = (path, code, group, files = { reset: '' }) => {
-  const folder = `sys/devices/pci0000:00/${path.replace(/[^/]+/g, '0000:$&')}`;
-  add(folder, 'bus/pci/devices', { vendor: '0x10de', device: '0x2684', class: `0x${code}`, ...files });
-  if (group) link(folder, `groups/${group}/devices/${basename(folder)}`);
-  if (group) link(`groups/${group}`, `${folder}/iommu_group`);
-  return folder;
-};
-const usb = (controller, port, code) => {
-  const [bInterfaceClass, bInterfaceSubClass, bInterfaceProtocol] = code.match(/../g);
-  const files = { idVendor: '10c4', idProduct: 'ea60', dev: '189:1', serial: 'one', product: 'Don\x1bgle' };
-  const folder = add(`${controller}/usb/${port}`, 'bus/usb/devices', files);
-  return add(`${folder}/${port}:1.0`, 'bus/usb/devices', {
-    bInterfaceClass,
-    bInterfaceSubClass,
-    bInterfaceProtocol,
-  });
-};
-
-add('sys/bus/pci', '', { drivers_probe: '' });
+const { root, add, pci, usb } = fakeSysfs();
 add('usr/share/misc', '', { 'pci.ids': '10de  NVIDIA\n# note\n\t2684  AD102\nC 03  Display\n\t00  VGA' });
 pci('00:01.0', '060400', 1);
-pci('00:01.0/01:00.0', '030000', 1, { resource: '0xa0000000 0xa0ffffff 0x0\n0x6000000000 0x67ffffffff 0x0' });
+pci('00:01.0/01:00.0', '030000', 1, {
+  reset: '',
+  resource: '0xa0000000 0xa0ffffff 0x0\n0x6000000000 0x67ffffffff 0x0',
+});
 pci('00:01.0/01:00.1', '040300', 1, {});
 pci('00:02.0', '030000', 2);
 pci('00:02.1', '020000', 2);

@@ -115,6 +115,22 @@ test('a resize claims the new size on another host, and the larger of both on it
   ]);
 });
 
+test('a new offer is stored only after its reset has worked, and an existing one is not reset', async (t) => {
+  const parts = await openMachineParts();
+  const offers = { saved: [], list: () => offers.saved, save: (saved) => Object.assign(offers, { saved }) };
+  const buses = { ...fakeBuses(fakeGpu(1)), tryReset: failing('TIMEOUT') };
+  const devices = openOwnDevices(
+    { ...parts, buses, offers },
+    { drivers: new Map([['qemu', parts.hypervisor]]) },
+  );
+  t.teardown(devices.stop);
+  t.regex(await outcomeOf(() => devices.offer('01:00.0', 'gpu')), /^CONFLICT: Cannot offer/);
+  t.deepEqual(offers.saved, []);
+  buses.tryReset = async (functions) => parts.calls.push(functions.length);
+  for (const address of ['01:00.0', '01:00.1']) await devices.offer(address, 'gpu');
+  t.deepEqual(parts.calls, [2]);
+});
+
 test('an offered device counts while it is there or held, and goes back to the host when withdrawn', async (t) => {
   const parts = await openMachineParts();
   const found = [...fakeGpu(1), ...fakeGpu(2)];
