@@ -1,7 +1,7 @@
 /** A machine as QEMU's command line. Paths are relative to the machine's folder. Pure. */
 
 import { firstSharedFd } from '../confine/launcher.ts';
-import { addressBitsMax, type CpuOffer, type GuestCpu, hugePagesFeature } from '../cpu.ts';
+import { addressBitsMax, type CpuOffer, type GuestCpu, hostModel, hugePagesFeature } from '../cpu.ts';
 import { machineFiles } from '../machine-folder.ts';
 import { agentChardev } from './agent-channel.ts';
 import { bootArguments } from './boot.ts';
@@ -41,14 +41,15 @@ const balloonArguments = [
 ];
 
 /** Large BARs need address space, and a machine with a host's device never migrates to a CPU that has less. */
-const cpuOf = ({ cpu, passedDevices }: QemuDefinition, offer: CpuOffer): GuestCpu | undefined =>
-  cpu && passedDevices && offer.addressBits
-    ? {
-        ...cpu,
-        features: [...cpu.features, hugePagesFeature],
-        addressBits: Math.min(offer.addressBits, addressBitsMax),
-      }
-    : cpu;
+const cpuOf = ({ cpu, passedDevices }: QemuDefinition, offer: CpuOffer): GuestCpu | undefined => {
+  if (!passedDevices || !offer.addressBits) return cpu;
+  const base = cpu ?? { ...offer, model: hostModel };
+  return {
+    ...base,
+    features: [...base.features, hugePagesFeature],
+    addressBits: Math.min(offer.addressBits, addressBitsMax),
+  };
+};
 
 export const qemuArguments = (
   { accel, offer }: Pick<Machine['programs'], 'accel' | 'offer'>,
