@@ -21,3 +21,12 @@ test('a machine that an earlier release defined lacks the hardware options which
   await saveDefinition(folder.path, machine);
   t.deepEqual((await loadDefinition(folder.path)).hardware, hardware);
 });
+
+test("a machine with a host's device gets the offered address bits, and the pages that OVMF needs for them", (t) => {
+  const machine = { id: 'id', vcpus: 1, memoryMiB: 512, disks: [], nics: [], passedDevices: [{}] };
+  const programs = { accel: 'kvm', offer: { features: ['pdpe1gb'], addressBits: 39 } };
+  const cpuOf = (cpu) =>
+    qemuArguments(programs, { ...machine, cpu }, []).find((_, at, all) => all[at - 1] === '-cpu');
+  t.is(cpuOf(undefined), 'host,host-phys-bits=off,phys-bits=39');
+  t.is(cpuOf({ model: 'Haswell', features: [] }), 'Haswell,pdpe1gb=on,host-phys-bits=off,phys-bits=39');
+});
