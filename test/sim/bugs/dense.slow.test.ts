@@ -1,5 +1,6 @@
 import test from 'ava';
-import { denseBugs, withBug } from './dense.ts';
+import { denseBugs } from './dense.ts';
+import { withBug } from './plant.ts';
 import { isCaught } from './search.ts';
 
 const { denseScenario } = await import('../scenario/dense.ts');

@@ -1,15 +1,8 @@
-/**
- * Planted bugs for the scenario `dense`. A whole agent has no seams for them, so each changes one expression of the agent's source as that is
- * loaded. Import this file first, and the agent only afterwards.
- */
-import { registerHooks } from 'node:module';
+/** Planted bugs for the scenario `dense`. Import this file first, and the agent only afterwards. */
 import type { Focus } from '../scenario/dense.ts';
-import type { Scenario } from '../scenario.ts';
+import { type Edit, plant } from './plant.ts';
 
-interface Bug {
-  readonly file: string;
-  readonly sound: string;
-  readonly broken: string;
+interface Bug extends Edit {
   readonly focus: Focus;
   readonly seen: RegExp;
 }
@@ -64,6 +57,20 @@ export const denseBugs: Record<string, Bug> = {
     },
     seen: /the project does not say/,
   },
+  'a drain that removes a disk with its chunks': {
+    file: 'agent/cluster/disks/host-disks.ts',
+    sound: 'await disks.moveOff(path, signal)',
+    broken: 'await disks.forget(path)',
+    focus: { ...short, operations: 60, actions: /HostDisk/ },
+    seen: /no replica is intact/,
+  },
+  'limits that outlive their service': {
+    file: 'agent/identity/unified-limits.ts',
+    sound: '(await limits.list()).filter(isIts)',
+    broken: '[]',
+    focus: { ...short, actions: /identity (create|delete)Service|identity create.*Limits/ },
+    seen: /deleteService: limit .* should not exist/,
+  },
   'a hand-over that waits for no accepted work': {
     file: 'agent/backup/site/hand-over.ts',
     sound: 'writers.unfinished(isLate)',
@@ -73,24 +80,4 @@ export const denseBugs: Record<string, Bug> = {
   },
 };
 
-registerHooks({
-  load(url, context, next) {
-    const loaded = next(url, context);
-    for (const [name, { file, sound, broken }] of Object.entries(denseBugs)) {
-      if (!url.endsWith(file)) continue;
-      const [before, after, ...more] = String(loaded.source).split(sound);
-      if (after === undefined || more.length > 0)
-        throw new Error(`${file} must have "${sound}" once, for ${name}`);
-      loaded.source = `${before}(globalThis.plantedBug === ${JSON.stringify(name)} ? ${broken} : ${sound})${after}`;
-    }
-    return loaded;
-  },
-});
-
-export const withBug = (name: string, scenario: Scenario): Scenario => ({
-  ...scenario,
-  run(world) {
-    globalThis.plantedBug = name;
-    return scenario.run(world).finally(() => delete globalThis.plantedBug);
-  },
-});
+for (const [name, bug] of Object.entries(denseBugs)) plant(name, [bug]);

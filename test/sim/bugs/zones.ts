@@ -1,9 +1,6 @@
-/**
- * Planted bugs for the laws about zones. A whole agent has no parameter for these parts, so the module loader
- * replaces them. Import this file before the agent.
- */
-import { registerHooks } from 'node:module';
+/** Planted bugs for the laws about zones. Import this file before the agent. */
 import { instead } from '../instead.ts';
+import { plant, wrapping } from './plant.ts';
 
 const unnamed = (hidden: string) => ({
   'cluster/loss/next-failure.ts nextFailureFindings': (real) => (outlook) =>
@@ -72,35 +69,4 @@ export const zoneBugs = {
   },
 };
 
-let planted = {};
-
-export const partOf = (part: string, real) => planted[part]?.(real) ?? real;
-
-export const withBug = (scenario, { parts }) => ({
-  ...scenario,
-  run(world) {
-    planted = parts;
-    return scenario.run(world).finally(() => {
-      planted = {};
-    });
-  },
-});
-
-const replaced = [...new Set(Object.values(zoneBugs).flatMap(({ parts }) => Object.keys(parts)))];
-
-registerHooks({
-  load(url, context, next) {
-    const own = replaced.filter((part) => url.endsWith(`/agent/${part.split(' ')[0]}`));
-    if (own.length === 0) return next(url, context);
-    const lines = own.map((part) => {
-      const [, name] = part.split(' ');
-      return `export const ${name} = (...values) => partOf('${part}', real.${name})(...values);`;
-    });
-    const head = `import { partOf } from '${import.meta.url}'; import * as real from '${url}?real';`;
-    return {
-      format: 'module',
-      shortCircuit: true,
-      source: [head, `export * from '${url}?real';`, ...lines].join('\n'),
-    };
-  },
-});
+for (const [name, { parts }] of Object.entries(zoneBugs)) plant(name, Object.entries(parts).map(wrapping));
