@@ -1,6 +1,6 @@
 /** The small files of a data directory, and the free space around them. The simulator brings its own. */
 import { createReadStream, readFileSync, type StatsFs, statfsSync, statSync } from 'node:fs';
-import { chmod, readdir, realpath, stat } from 'node:fs/promises';
+import { chmod, constants, open, readdir, realpath, stat } from 'node:fs/promises';
 import { KiB } from '../../proto/units.ts';
 import { isPresent, unlessAbsent } from './absent.ts';
 import { readFileIfExists, removeDrafts, writeFileAtomic } from './atomic-file.ts';
@@ -17,11 +17,15 @@ export interface Files {
   readonly write: typeof writeFileAtomic;
   /** Replaces the file that a path leads to, also through a symbolic link, and keeps its mode. */
   rewrite(path: string, content: string): Promise<void>;
+  /** In place, so that it keeps its owner. False, and nothing is written, unless it is a file with one of the two texts. */
+  replaceText(path: string, before: string, after: string): Promise<boolean>;
   /** Closes a file to all users but its owner. */
   makePrivate(path: string): Promise<void>;
   /** Throws the system's error if it cannot tell. */
   exists(path: string): boolean;
   list(folder: string): Promise<string[]>;
+  /** Without symbolic links. */
+  realPath(path: string): Promise<string>;
   readonly makeFolder: typeof makeFolder;
   readonly remove: typeof removePath;
   readonly removeDrafts: typeof removeDrafts;
@@ -39,6 +43,17 @@ export const lacksInodes = ({ files, ffree }: StatsFs): boolean => files > 0 && 
 
 /** What new files can take of a file system. */
 export const usableBytes = (disk: StatsFs): number => (lacksInodes(disk) ? 0 : disk.bavail * disk.bsize);
+
+const replaceText = async (path: string, before: string, after: string): Promise<boolean> => {
+  await using file = await open(path, constants.O_RDWR | constants.O_NOFOLLOW | constants.O_NONBLOCK);
+  const found = await file.stat();
+  if (!found.isFile() || ![before.length, after.length].includes(found.size)) return false;
+  if (![before, after].includes(await file.readFile('utf8'))) return false;
+  await file.write(after, 0);
+  await file.truncate(after.length);
+  await file.sync();
+  return true;
+};
 
 export const systemFiles: Files = {
   read: readFileIfExists,
@@ -58,11 +73,13 @@ export const systemFiles: Files = {
     const file = await realpath(path);
     await writeFileAtomic(file, content, { mode: (await stat(file)).mode & 0o777 });
   },
+  replaceText,
   async makePrivate(path) {
     if ((await stat(path)).mode & 0o077) await chmod(path, 0o600);
   },
   exists: isPresent,
   list: (folder) => readdir(folder),
+  realPath: (path) => realpath(path),
   makeFolder,
   remove: removePath,
   removeDrafts,

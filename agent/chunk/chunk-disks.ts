@@ -5,9 +5,9 @@
  * to its new place before the old one is freed. The host keeps its copy throughout. Which directories are avoided is
  * the caller's decision (`cluster/disks/host-disks.ts`).
  */
-import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { hasCode } from '../../proto/error.ts';
+import type { Files } from '../base/files.ts';
 import { mapLimit } from '../base/map-limit.ts';
 import type { Timers } from '../runtime/ports.ts';
 import type { Inspected } from './container/inspect.ts';
@@ -52,6 +52,7 @@ export const chunkDisks = (parts: {
   readonly classes: Classes;
   readonly pace: Pace;
   readonly timers: Pick<Timers, 'sleep'>;
+  readonly removePath: Files['remove'];
   known(): ReadonlyMap<string, DirectoryKind>;
   /** After the list of directories has changed. */
   changed(): Promise<void>;
@@ -128,7 +129,7 @@ export const chunkDisks = (parts: {
       if (!shelves.every((files) => files.isEmpty(path))) return false;
       await detach(path);
       await parts.changed();
-      for (const folder of ['v1', 'v2']) await rm(join(path, folder), { recursive: true, force: true });
+      for (const folder of ['v1', 'v2']) await parts.removePath(join(path, folder));
       // Disk processes keep the files that they have read open too.
       await parts.timers.sleep(1.5 * keepOpenMs);
       return true;

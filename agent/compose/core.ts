@@ -176,6 +176,7 @@ export const openCore = async (node: Node): Promise<Core> => {
       directories: config.chunkDirectories ?? [ownChunks],
       meters: store.openMeters(),
       openFiles: store.openChunkFiles,
+      removePath: machine.files.remove,
     },
     {
       promisedBytes,

@@ -44,7 +44,7 @@ export interface HostDisksParts {
   readonly classes: Pick<DirectoryClasses, 'list' | 'measure'>;
   readonly marks: DiskMarks;
   readonly dataDirectory: string;
-  readonly files?: Pick<Files, 'poolOf'>;
+  readonly files?: Pick<Files, 'poolOf' | 'list' | 'realPath'>;
   /** The host's `config.json`. Each change is on disk when it resolves. */
   readonly config: {
     capacityBytes(): number;
@@ -70,7 +70,8 @@ const problemOf = (devices: readonly DiskDevice[] = []): string =>
     .join('; ');
 
 export const startHostDisks = (parts: HostDisksParts): HostDisks => {
-  const { poolOf } = parts.files ?? systemFiles;
+  const { files = systemFiles } = parts;
+  const { poolOf } = files;
   const { runtime, members, disks, classes, marks, config, dataDirectory } = parts;
   const changes = serial('changes of disks', waitingChangesMax);
   let devices: ReadonlyMap<string, DiskDevice[]> = new Map();
@@ -178,7 +179,7 @@ export const startHostDisks = (parts: HostDisksParts): HostDisks => {
 
   const addNew = async (given: string, failed: ChunkDisk | undefined): Promise<void> => {
     const others = disks.list().flatMap(({ path }) => (path === failed?.path ? [] : path));
-    await checkNewDirectory(given, others);
+    await checkNewDirectory(files, given, others);
     const path = failed?.path ?? resolve(given);
     if (await disks.isUnmounted(path))
       throw new ShoalError('BAD_REQUEST', `Cannot add ${path}: a disk was mounted there, and none is now`);

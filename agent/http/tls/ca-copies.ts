@@ -3,7 +3,6 @@
  * `ca-copies.json` has each one's path, and the text that was last written to it.
  */
 
-import { constants, open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { decodeCheckedJson, encodeCheckedJson } from '../../base/checked-json.ts';
 import { type Files, systemFiles } from '../../base/files.ts';
@@ -17,18 +16,6 @@ export interface CaCopies {
   /** Copies that somebody has changed, moved or deleted are left alone from then on. */
   update(ca: string): Promise<void>;
 }
-
-/** In place, so that it keeps its owner. Only a file with our own text is written, wherever the path leads by now. */
-const replace = async (path: string, before: string, after: string): Promise<boolean> => {
-  await using file = await open(path, constants.O_RDWR | constants.O_NOFOLLOW | constants.O_NONBLOCK);
-  const found = await file.stat();
-  if (!found.isFile() || ![before.length, after.length].includes(found.size)) return false;
-  if (![before, after].includes(await file.readFile('utf8'))) return false;
-  await file.write(after, 0);
-  await file.truncate(after.length);
-  await file.sync();
-  return true;
-};
 
 const isGone = ({ code }: NodeJS.ErrnoException): boolean =>
   ['ENOENT', 'ENOTDIR', 'EISDIR', 'ELOOP', 'EACCES', 'EPERM', 'EROFS'].includes(String(code));
@@ -52,9 +39,9 @@ export const openCaCopies = (directory: string, files: Files = systemFiles): CaC
       const copies = await load();
       for (const [path, text] of copies) {
         if (text === ca) continue;
-        const isKept = await replace(path, text, ca).catch(
-          (error) => !isGone(error) && Promise.reject(error),
-        );
+        const isKept = await files
+          .replaceText(path, text, ca)
+          .catch((error) => !isGone(error) && Promise.reject(error));
         if (isKept) copies.set(path, ca);
         else copies.delete(path);
         await save(copies);

@@ -1,4 +1,5 @@
 /** How an action is declared, and the actions that many kinds have in common. */
+import type { Box } from '../whole/box.ts';
 import type { Answer } from '../whole/http.ts';
 import type { Caller } from '../whole/site.ts';
 import { without } from './compare.ts';
@@ -16,6 +17,8 @@ export interface Plan {
   /** Compute's microversion, if the newest will not do. */
   readonly version?: number;
   readonly by?: Caller;
+  /** For a route of the admin socket: the host whose socket it is. */
+  readonly box?: Box;
   /** It must be refused. Otherwise it must be accepted, unless the refusal matches `may`. */
   readonly refused?: unknown;
   readonly may?: RegExp;

@@ -7,6 +7,7 @@ import { catalog } from './areas/catalog.ts';
 import { delegation } from './areas/delegation.ts';
 import { flavorsAndPlacement } from './areas/flavors.ts';
 import { floatingIps } from './areas/floating-ips.ts';
+import { hosts } from './areas/hosts.ts';
 import { identity } from './areas/identity.ts';
 import { images } from './areas/images.ts';
 import { metadefs } from './areas/metadefs.ts';
@@ -39,4 +40,5 @@ export const areas: Area[] = [
   objects,
   backups,
   operator,
+  hosts,
 ];

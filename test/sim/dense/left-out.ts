@@ -7,7 +7,7 @@ export const leftOut: Record<string, string[]> = {
   'The scenario `cloud` sends it, and checks its effect.': [
     ...cluster(
       `changeHost removeHost offerHostDevice withdrawHostDevice rotateKeys startUpgrade undoUpgrade startReboot cancelReboot
-       setUnlock startDrills`,
+       setUnlock startDrills endKeyOverlap repairDisk`,
     ),
     'compute actOnServer:evacuate',
     ...identity('issueLoginUrl issueTokenForCode'),
@@ -28,8 +28,3 @@ export const leftOut: Record<string, string[]> = {
     ...cluster('testAlerts'),
   ],
 };
-
-/** No scenario of whole agents sends these. Do not add to the list: write an action. */
-export const notCovered: string[] = cluster(
-  'addHostDisk drainHostDisk changeLayout startRebalance repairDisk acceptClock createCloudsYaml addCaCopy endKeyOverlap endExport',
-);

@@ -1,14 +1,10 @@
 /** A new route that changes something fails here until the scenario `dense` has an action for it. */
 import test from 'ava';
 import { areas } from './areas.ts';
-import { leftOut, notCovered } from './left-out.ts';
+import { leftOut } from './left-out.ts';
 import { changingCalls } from './routes.ts';
 
-const decided = [
-  ...areas.flatMap(({ actions }) => Object.keys(actions)),
-  ...Object.values(leftOut).flat(),
-  ...notCovered,
-];
+const decided = [...areas.flatMap(({ actions }) => Object.keys(actions)), ...Object.values(leftOut).flat()];
 
 test('every call that changes something is an action of the simulator, or is listed as left out', (t) => {
   t.deepEqual(

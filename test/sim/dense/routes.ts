@@ -39,7 +39,12 @@ export const callS3 = (
 };
 
 /** `ids` take the places of the path's parameters. */
-export const send = (turn, caller, ids: string[], { body, query, headers, version }): Promise<Answer> => {
+export const send = (
+  turn,
+  caller,
+  ids: string[],
+  { body, query, headers, version, box },
+): Promise<Answer> => {
   const { cloud, random, title } = turn;
   const call = random.pick(changingCalls.get(title));
   const left = [...ids];
@@ -49,7 +54,7 @@ export const send = (turn, caller, ids: string[], { body, query, headers, versio
     call.path.replace(/^s3:/, '').replace(/:\w+|\*/g, () => left.shift()) + (search && `?${search}`);
   if (call.api === 's3') return callS3(turn, caller, call.method, path, body, headers);
   if (socketRoutes.some(({ name }) => title === `cluster ${name}`))
-    return cloud.site.operate(call.method, path.replace('/cluster/v1', ''), body);
+    return cloud.site.operate(call.method, path.replace('/cluster/v1', ''), body, { box });
   const minor = version ?? call.until;
   return cloud.site.call(caller, call.method, path, body, {
     headers: { ...(minor && { 'openstack-api-version': `compute 2.${minor}` }), ...headers },

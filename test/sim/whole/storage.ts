@@ -43,6 +43,12 @@ export const simFiles = (host: Host, { files, ailments }: Box): Files => {
     },
     write,
     rewrite: write,
+    async replaceText(path, before, after) {
+      const isOurs = [before, after].includes(files.get(path)?.toString());
+      if (isOurs) await write(path, after);
+      return isOurs;
+    },
+    realPath: async (path) => path,
     makePrivate: async () => {},
     exists,
     list: async (folder) =>
@@ -116,10 +122,13 @@ const openRows = (host: Host, box: Box) => {
 export const chunkBytesOf = ({ node: { disk } }: Box): number =>
   disk.names().reduce((sum, name) => sum + (/^(single-)?chunk\//.test(name) ? disk.read(name).length : 0), 0);
 
+/** What the names of a chunk directory's files begin with on the virtual disk. A host's first directory has no prefix. */
+export const prefixOf = (path: string): string => (path.startsWith('/mnt/') ? `${path}:` : '');
+
 /** As the real one, it is retired by the first write that its file system refuses. */
 const openDirectory = (host: Host, box: Box) => async (path, settings) => {
   const { ailments } = box;
-  const sound = await simDataDirectory(host)(path, settings);
+  const sound = await simDataDirectory(host)(path, { ...settings, shelf: prefixOf(path) + settings.shelf });
   let retired: string | undefined;
   const retire = (why) => {
     retired ??= why;

@@ -1,7 +1,9 @@
 /** The operator's plain records, and the commands that must leave every resource as it is. */
+import { parse } from 'yaml';
 import { isOk } from '../../whole/site.ts';
-import { cluster } from '../../whole/tenants.ts';
+import { cluster, identity } from '../../whole/tenants.ts';
 import { type Area, creation, inApi, removal, update } from '../action.ts';
+import { differs } from '../compare.ts';
 import { eventually } from '../observer.ts';
 import { logIn, validate } from './logins.ts';
 
@@ -51,6 +53,28 @@ const actions = {
     plan: (turn) => ({
       body: {},
       after: async ({ token }) => turn.judge(!isOk(await validate(turn, token)) && 'the token is not valid'),
+    }),
+  },
+  createCloudsYaml: {
+    weight: 0.1,
+    plan: (turn) => ({
+      async effect({ credentialId, cloudsYaml }) {
+        const { auth } = parse(cloudsYaml).clouds.shoal;
+        const proof = { id: auth.application_credential_id, secret: auth.application_credential_secret };
+        const { json } = await logIn(turn, {
+          methods: ['application_credential'],
+          application_credential: proof,
+        });
+        const { user, project } = json.token ?? {};
+        turn.judge(
+          differs(
+            'the login',
+            { user: 'admin', project: 'admin' },
+            { user: user?.name, project: project?.name },
+          ),
+        );
+        await turn.must('DELETE', `${identity}/users/${user.id}/application_credentials/${credentialId}`);
+      },
     }),
   },
   resetAdminPassword: {

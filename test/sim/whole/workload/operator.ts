@@ -1,7 +1,9 @@
 /** What the operator does to a cluster. One command at a time, each followed to its end. */
+import { minuteMs } from '../../../../proto/units.ts';
 import { check } from '../cloud.ts';
 import { runsOn } from '../guests.ts';
 import { isOk, isRefused } from '../site.ts';
+import { cluster } from '../tenants.ts';
 import { backUp } from './copies.ts';
 
 const hostCounts = { min: 3, max: 7 };
@@ -89,6 +91,31 @@ export const rotateKeys = async ({ cloud, random }, site = cloud.site) => {
   return json?.keys !== undefined;
 };
 
+/** A token from before a rotation works during the overlap, and on no host after it. */
+const endKeyOverlap = async (turn) => {
+  const { cloud } = turn;
+  const { site } = cloud;
+  const token = (await site.operate('POST', '/admin/tokens', {})).json?.token;
+  const rotated = await site.operate('POST', '/admin/keys', { overlapSeconds: 3_600 });
+  if (!token || !isOk(rotated)) return false;
+  const statusAt = async (box) => {
+    const options = { box, headers: { 'x-auth-token': token } };
+    return (await site.call({ isAnonymous: true }, 'GET', `${cluster}/settings`, undefined, options)).status;
+  };
+  const isValid = async (box) => (await statusAt(box)) === 200;
+  await cloud.until('an answer to a token in the overlap', () => isValid(turn.random.pick(site.boxes)), {
+    law: 'Kept',
+  });
+  const { json, text } = await insist(cloud, site, 'DELETE', '/admin/keys/overlap');
+  check(json.keys && json.keys.state !== 'overlap', 'True success', `the overlap was ended: ${text}`);
+  for (const box of site.boxes)
+    await cloud.until(`the end of the overlap on ${box.name}`, async () => !(await isValid(box)), {
+      law: 'True success',
+      withinMs: 2 * minuteMs,
+    });
+  return true;
+};
+
 const rollOut = async ({ cloud, random }) => {
   const { site } = cloud;
   const kind = random.pick(['upgrade', 'reboot']);
@@ -131,5 +158,6 @@ export const operatorActions = {
   ],
   'remove a host': [1, remove],
   'rotate the keys': [1, rotateKeys],
+  'end the overlap': [0.5, endKeyOverlap],
   rollout: [0.7, rollOut],
 };

@@ -2,7 +2,7 @@
  * The laws Any zone and Plain removal.
  *
  *   green -> [ another room is down, and returns -> green ] -> cut off -> destroyed -> join -> remove
- *   green -> a room and more are cut off -> they lose power -> remove -> the rest return
+ *   green -> a room and more are cut off -> they lose power -> remove, or repair a disk -> the rest return
  */
 import { minuteMs, secondMs } from '../../../../proto/units.ts';
 import { unlocksWith } from '../../../fake/unlock.ts';
@@ -15,6 +15,7 @@ import { readBack } from '../laws/tidy.ts';
 import { isOk } from '../site.ts';
 import { offerDevices } from '../workload/devices.ts';
 import { hostOf } from '../workload/servers.ts';
+import { giveUpLog } from './given-up.ts';
 import { addDisks, serveInside, untilFree, uploadThrough } from './load.ts';
 import { cutPower, cutUplink, destroy, drawCutMs, drawRoom, nameOf, roomOf, roomsOf } from './rooms.ts';
 
@@ -187,7 +188,18 @@ const removeTooEarly = async (cloud, random, lostRoom: Box[], isExcused, { episo
   if (!site.isRedundant) await addHost(cloud, {});
 };
 
-const episodes = ['plain', 'plain', 'full', 'return', 'return', 'return', 'return', 'two rooms', 'writer'];
+const episodes = [
+  'plain',
+  'plain',
+  'full',
+  'return',
+  'return',
+  'return',
+  'return',
+  'two rooms',
+  'writer',
+  'give up',
+];
 
 /** Health is green, and three rooms or more have storage. `focus` fixes what is otherwise drawn. */
 export const loseRoom = async (cloud, random, isExcused, focus) => {
@@ -196,11 +208,13 @@ export const loseRoom = async (cloud, random, isExcused, focus) => {
   await cloud.site.untilGreen(isExcused);
   const rooms = roomsOf(cloud.site).sort((a, b) => b.length - a.length);
   // With a large room, the writer would mostly take the roster's majority along, and no removal could succeed.
-  const room = plan.episode === 'writer' ? rooms.at(-1) : drawRoom(random, rooms);
+  const room = ['writer', 'give up'].includes(plan.episode) ? rooms.at(-1) : drawRoom(random, rooms);
   const sizes = rooms.map(({ length }) => length);
   cloud.world.tell('rooms:', sizes.join('+'), JSON.stringify(plan), nameOf(room), room.length);
   cloud.world.fault(`[lose a room: ${plan.episode}]`);
-  if (['two rooms', 'writer'].includes(plan.episode))
+  if (plan.episode === 'give up')
+    await giveUpLog(cloud, random, room, await addWriter(cloud, random, room, isExcused));
+  else if (['two rooms', 'writer'].includes(plan.episode))
     await removeTooEarly(cloud, random, room, isExcused, plan);
   else await burn(cloud, random, room, isExcused, plan);
 };
