@@ -84,6 +84,7 @@ const restore = async ({
   network = {},
   rows = [],
   lacks = [],
+  loneSnapshots = [],
   keepsStopped = false,
 }) => {
   const draft = new RestoreDraft(runtime);
@@ -105,6 +106,7 @@ const restore = async ({
       snapshots: [],
       serverId: null,
     })),
+    loneSnapshots,
     hasBucket: () => false,
   };
   const plan = await planRestore(draft, captured, keepsStopped);
@@ -115,6 +117,24 @@ const restore = async ({
       .sort();
   return { draft, plan, noted, serverOf: (id) => draft.get('server', 'p', id) };
 };
+
+test('restore: lone snapshots of one disk are adopted together, with the chunks of each', async (t) => {
+  const [older, newer, deleted] = ['older', 'newer', 'deleted'].map((id, createdAtMs) => ({
+    ...volume(id),
+    createdAtMs,
+    volumeId: 'gone',
+    ref: { diskId: 'shared', snapshotId: id },
+  }));
+  const { plan, noted } = await restore({
+    rows: [older, newer].map((each) => ['block-storage.snapshot', shardOf(each.id), each.id, each]),
+    loneSnapshots: [deleted, newer, older].map((record) => ({ record, disk })),
+  });
+  const snapshots = [older, newer].map(({ id }) => ({ id, disk }));
+  t.deepEqual(plan.disks, [
+    { id: 'shared', ownerId: 'older', otherOwnerIds: ['newer'], current: null, snapshots },
+  ]);
+  t.deepEqual(noted('missing'), []);
+});
 
 test('restore: servers wait for a new host in the state that they had, without their old work', async (t) => {
   const move = { id: 1, kind: 'live', phase: 'copying', source: 'old', target: 'other', epoch: 2 };
