@@ -10,7 +10,6 @@
 import type { IoLimits } from '../disk/io-limits.ts';
 import type { SnapshotRef } from '../disk/port.ts';
 import type { Store } from '../table/transaction/port.ts';
-import type { SnapshotRecord } from './records.ts';
 
 export interface Caller {
   readonly projectId: string;
@@ -222,7 +221,10 @@ export interface VolumeRewinds {
   /** Resolves when the volume is available. If that fails, it throws and the volume is gone. */
   createCopy(caller: Caller, copy: VolumeCopy, signal?: AbortSignal): Promise<void>;
   /** Gives the caller's project a snapshot that comes without its volume. Throws for a quota. */
-  createSnapshotCopy(caller: Caller, snapshot: SnapshotRecord & { readonly ref: SnapshotRef }): Promise<void>;
+  createSnapshotCopy(
+    caller: Caller,
+    snapshot: SnapshotCopy & { readonly volumeId: string; readonly typeId: string },
+  ): Promise<void>;
   /** Its project, or undefined if there is no such snapshot. */
   ownerOfSnapshot(id: string): Promise<string | undefined>;
 }
