@@ -5,7 +5,7 @@
 
 import type { HostId } from '../../proto/ids.ts';
 import { type Code, codeName, codes, fragmentCount } from '../../proto/policy.ts';
-import { removePath } from '../base/durable-path.ts';
+import { type Files, systemFiles } from '../base/files.ts';
 import { type Formats, fixedFormats } from '../membership/formats.ts';
 import type { Members } from '../membership/port.ts';
 import { hostsAt } from '../membership/storage-room.ts';
@@ -112,7 +112,7 @@ export const openChunks = async (
     readonly directories: readonly string[];
     /** Default `openChunkFiles`; the simulator has disks of its own. */
     readonly openFiles?: typeof openChunkFiles;
-    readonly removePath?: typeof removePath;
+    readonly removePath?: Files['remove'];
     /** How busy others keep the machine. Without it, background work yields only to this agent's clients. */
     readonly meters?: Meters;
     /** No host of the cluster any more, nor connected with any. Default nobody is. */
@@ -227,7 +227,7 @@ export const openChunks = async (
       classes,
       pace,
       timers: runtime.timers,
-      removePath: world.removePath ?? removePath,
+      removePath: world.removePath ?? systemFiles.remove,
       known: directories.known,
       async changed() {
         for (const loops of [scrub, tidying]) loops?.follow();

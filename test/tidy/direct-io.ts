@@ -46,7 +46,7 @@ export const adapters = {
   'it only yields to the event loop': 'network/service/topology-source.ts',
   'clients of outside servers, which the simulator lacks': `outbound/ cluster/alerts/mail.ts
     image/store/directory.ts image/store/s3.ts`,
-  'features that the simulator does not use': `chunk/chunk-disks.ts cluster/disks/new-directory.ts cluster/host-log.ts
-    cluster/metrics/gauges.ts compute/console/ compute/guest/serve-copies.ts http/tls/ca-copies.ts http/tls/certificates.ts
+  'features that the simulator does not use': `cluster/host-log.ts
+    cluster/metrics/gauges.ts compute/console/ compute/guest/serve-copies.ts http/tls/certificates.ts
     image/disk/ object/body/bunzip.ts panel/libraries.ts panel/serve.ts rewind/files/`,
 };

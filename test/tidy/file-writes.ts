@@ -71,7 +71,7 @@ export const exceptions = {
     'agent/hypervisor/qemu/local-disks.ts': 3,
   },
   "rewritten and synced in place, because root must create no file in a user's folder": {
-    'agent/http/tls/ca-copies.ts': 1,
+    'agent/base/files.ts': 1,
   },
   'one sector that is synced in place before each append to the journal': {
     'agent/journal/own-length.ts': 1,
