@@ -22,6 +22,8 @@ export interface Plan {
   /** It must be refused. Otherwise it must be accepted, unless the refusal matches `may`. */
   readonly refused?: unknown;
   readonly may?: RegExp;
+  /** It removes a link, which may succeed although one end has been deleted. */
+  readonly unlinks?: boolean;
   /** Changes the model, once the request is accepted. */
   readonly effect?: (json, answer: Answer) => unknown;
   /** Further checks, once the cloud is as the model wants it. */

@@ -119,7 +119,8 @@ export const step = async (turn, focus?: Doc): Promise<{ doc?: Doc } | undefined
       `the model forbids it${doc?.status ? ` in ${doc.status}` : ''}`);
   const told = `${title} ${JSON.stringify([ids, plan.query, plan.headers, plan.body]).slice(0, 500)} gets ${answer.status} ${answer.text.slice(0, 300)}`;
   // Deleting something once more may succeed, and changes nothing.
-  const isRepeated = action.ends && doc === turn.alien && model.deleted[doc?.$kind]?.includes(doc);
+  const isRemoval = plan.unlinks || (action.ends && doc === turn.alien);
+  const isRepeated = isRemoval && model.deleted[turn.alien?.$kind]?.includes(turn.alien);
   const isDone = isOk(answer) && !isRepeated;
   if (isOk(answer)) check(!reason || isRepeated, 'Model', `${told}, but ${reason}`);
   else {

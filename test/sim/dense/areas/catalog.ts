@@ -44,7 +44,6 @@ const kinds = {
         (await read(`${api}/${federation}/identity_providers/${id}/protocols`)).protocols[0]?.mapping_id ??
         null,
     },
-    refs: { protocol: ['mapping', 'refuse'] },
   }),
   domainConfig: {
     weight: 0.4,

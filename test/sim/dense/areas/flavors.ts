@@ -108,9 +108,10 @@ export const flavorsAndPlacement: Area = {
   actions: inApi('compute ', {
     ...flavors,
     ...record('KeyPair', 'keyPair', 'keypair', {
-      create({ name }) {
+      create({ name, tenant }) {
         const id = name();
-        return { fields: { name: id, public_key: `${publicKey} ${id}` }, shows: { id } };
+        // A reader may have key pairs too, and they would be its own.
+        return { by: tenant.caller, fields: { name: id, public_key: `${publicKey} ${id}` }, shows: { id } };
       },
     }),
     ...record('ServerGroup', 'serverGroup', 'server_group', {

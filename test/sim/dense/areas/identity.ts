@@ -61,6 +61,7 @@ const linking = (kind: string, isAdding: boolean, model, fields, ids) => {
   return {
     ids,
     refused: !isAdding && !known,
+    unlinks: !isAdding,
     effect: () => (isAdding ? known || model.add(kind, fields) : model.drop(known)),
   };
 };
