@@ -28,6 +28,8 @@ export interface Plan {
   readonly effect?: (json, answer: Answer) => unknown;
   /** Further checks, once the cloud is as the model wants it. */
   readonly after?: (json, answer: Answer) => Promise<unknown>;
+  /** The next action tries to make a resource of this kind. */
+  readonly thenMakes?: string;
 }
 
 export interface Action {
@@ -35,6 +37,8 @@ export interface Action {
   readonly on?: string;
   /** It is not drawn while the project has enough of this kind. */
   readonly makes?: string;
+  /** The statuses in which the resource takes it, with spaces between them. */
+  readonly from?: string;
   /** It deletes the resource. */
   readonly ends?: boolean;
   /** The API refuses it in every case. */

@@ -2,7 +2,7 @@
 import { secondMs } from '../../../proto/units.ts';
 import { admin } from '../whole/site.ts';
 import { cluster, compute, identity, network, volume } from '../whole/tenants.ts';
-import { currentOf, swiftPath } from './areas/buckets.ts';
+import { object as objectKind } from './areas/object-model.ts';
 import { differs } from './compare.ts';
 import { visitExport, visitGuest } from './disks.ts';
 import type { Doc } from './model.ts';
@@ -64,6 +64,12 @@ const showCopy = async ({ model, read }, kind: string, id: string) => {
   return answer && normalize(answer.id ? answer : Object.values(answer)[0]);
 };
 
+const remove = (turn, path: string): Promise<void> =>
+  eventually(turn, async () => {
+    const answer = await turn.cloud.site.call(admin, 'DELETE', path);
+    return answer.status !== 404 && `the copy ${path} is not deleted: ${answer.text}`;
+  });
+
 const checkServer = async (turn, original, id: string, volumes) => {
   const isUp = ['ACTIVE', 'SHUTOFF'].includes(original.status);
   let copy: Doc;
@@ -95,13 +101,39 @@ export const checkBucket = async (
   newName: string,
 ): Promise<void> => {
   for (const object of saved.object.filter(({ $bucket }) => $bucket === name)) {
-    const found = await turn.read(swiftPath(project, newName, object.$path[1]));
-    turn.judge(found !== currentOf(object)?.data && `the copy of ${object.id} has ${found?.slice(0, 20)}`);
+    const key = object.$path[1];
+    const copy = { id: `${newName}/${key}`, $bucket: newName, $project: project, $path: [newName, key] };
+    for (const field of ['content', 'versions', 'tag'])
+      turn.judge(
+        differs(
+          `the ${field} of the copy of ${object.id}`,
+          objectKind.derived[field](object),
+          await objectKind.details[field](copy, turn),
+        ),
+      );
+  }
+};
+
+/** Each is read through a volume that is made from it. */
+const checkSnapshots = async (turn, saved: Saved, original, copy): Promise<void> => {
+  const { snapshots } = await turn.read(`${volume}/snapshots/detail?all_tenants=1&volume_id=${copy.id}`);
+  for (const { id, name, size, metadata, $data } of saved.snapshot.filter(
+    (each) =>
+      each.volume_id === original.id && each.$project === original.$project && each.status === 'available',
+  )) {
+    const found = snapshots.find((each) => each.name === name);
+    turn.judge(differs(`the copy of snapshot ${id}`, { size, metadata }, found));
+    const made = await turn.must('POST', `${volume}/volumes`, { volume: { snapshot_id: found.id, size } });
+    const path = `${volume}/volumes/${made.volume.id}`;
+    await eventually(turn, async () => differs(path, 'available', (await turn.read(path)).volume.status));
+    await visitExport(turn, { id: made.volume.id, $kind: `a copy of snapshot ${id} in`, $data });
+    await remove(turn, path);
   }
 };
 
 /** `wanted` are the resources that it must have made. */
 export const checkCopies = async (turn, saved: Saved, restore, wanted: Doc[]): Promise<void> => {
+  const hasSnapshots = turn.title !== 'cluster forkProject';
   const { judge } = turn;
   judge(
     restore.status !== 'succeeded' &&
@@ -151,6 +183,7 @@ export const checkCopies = async (turn, saved: Saved, restore, wanted: Doc[]): P
           differs(`the number of ports of the copy of ${item.id}`, count, ports.length),
       );
     }
+    if (kind === 'volume' && hasSnapshots) await checkSnapshots(turn, saved, original, copy);
     if (kind === 'volume' && copy.status === 'available' && copy.metadata.readonly !== 'True')
       await visitExport(turn, { ...copy, $kind: kind, $data: original.$data });
   }
@@ -164,8 +197,5 @@ export const deleteCopies = async (turn, { items }): Promise<void> => {
     for (const port of (await turn.read(`${network}/ports?device_id=${id}`)).ports)
       paths.push(`${network}/ports/${port.id}`);
   for (const path of [...paths, ...idsOfKind('volume').map((id) => `${volume}/volumes/${id}?cascade=true`)])
-    await eventually(turn, async () => {
-      const answer = await turn.cloud.site.call(admin, 'DELETE', path);
-      return answer.status !== 404 && `the copy ${path} is not deleted: ${answer.text}`;
-    });
+    await remove(turn, path);
 };

@@ -25,13 +25,14 @@ export const isNearQuota = ({ model }, { text }): boolean =>
       ),
     );
 
-/** `titles` are of the routes that set, reset and, if there is one, change the default. `count` gives a project's use by name, and `read` gives `{ limit, used }` by name. */
+/** `titles` are of the routes that set, reset and, if there is one, change the default. `count` gives a project's use by name, and `read` gives `{ limit, used }` by name. `kinds` says what each name counts. */
 export const quotaArea = (
   kind: string,
   titles: string[],
   key: string,
   count,
   read,
+  kinds: Record<string, string>,
 ): Required<Omit<Area, 'probe'>> => {
   const list = async (turn) => {
     const docs = [];
@@ -59,7 +60,7 @@ export const quotaArea = (
       quota.$own = [...(quota.$own ?? []), name];
       quota.limits = { ...quota.limits, [name]: limit };
     };
-    return { body: { [key]: { [name]: limit } }, effect };
+    return { body: { [key]: { [name]: limit } }, effect, thenMakes: kinds[name] };
   };
   const reset = (_turn, quota) => ({
     effect: () => Object.assign(quota, { limits: quota.$defaults ?? quota.limits, $own: [] }),

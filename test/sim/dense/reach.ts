@@ -48,6 +48,7 @@ export const newReach = (areas: Area[], kinds: Record<string, Kind>, random: Prn
       });
     },
     named: (title: string): Action => all.find((action) => action.title === title),
+    makersOf: (kind: string): Action[] => all.filter(({ makes }) => makes === kind),
     count(action, doc: Doc | undefined, hasSucceeded: boolean): void {
       action.sent++;
       if (hasSucceeded) action.succeeded++;

@@ -5,6 +5,7 @@ import { buildSite } from '../whole/prepare.ts';
 import { addTenants, compute, identity, must, network } from '../whole/tenants.ts';
 import { checkDelegations } from './areas/delegation.ts';
 import { noteBoots } from './areas/machines.ts';
+import { isCalm, ways } from './areas/server-states.ts';
 import { areas } from './areas.ts';
 import { blank, checkDisks } from './disks.ts';
 import { checkHosts, faults } from './faults.ts';
@@ -26,22 +27,20 @@ const firstActions = [
   'network addRouterInterface',
   'network createPort',
   'compute createServer',
+  'image createImage',
+  'image uploadImage',
   'volume createVolume',
   'compute attachVolume',
   'volume createVolume',
+  'volume createSnapshot',
   's3 PUT:bucket',
+  's3 PUT:object',
+  'object putObject',
+  'object updateObject',
+  's3 PUT:object?tagging',
   'cluster addBackupTarget',
   ...['Project', 'User', 'ProjectUserGrant'].map((noun) => `identity create${noun}`),
 ];
-
-/** By status: the action that leads to one in which the model knows what a loss of power does. */
-const waysBack = {
-  PAUSED: 'unpause',
-  SUSPENDED: 'resume',
-  RESCUE: 'unrescue',
-  VERIFY_RESIZE: 'confirmResize',
-  ERROR: 'os-resetState',
-};
 
 const prepare = async (cloud: Cloud, hostCount: number): Promise<void> => {
   Object.assign(cloud, { areGuestsIdle: true, backups: new Map() });
@@ -95,9 +94,9 @@ export const startRun = async (cloud: Cloud, random: Prng, hostCount: number, fo
     await checkDelegations(turn);
   };
   const calmServers = async (): Promise<void> => {
-    for (const server of model.all('server', ({ status }) => waysBack[status])) {
+    for (const server of model.all('server', (each) => !isCalm(each))) {
       const owner = cloud.tenants.find(({ id }) => id === server.$project);
-      for (const name of ['unlock', waysBack[server.status]])
+      for (const name of ['unlock', ways[server.status][1]])
         await take(`compute actOnServer:${name}`, owner, server);
     }
   };

@@ -13,7 +13,12 @@ import { changingCalls, send } from './routes.ts';
 
 /** How often an id is another project's or of something deleted, the caller may only read, and a request is sent although the model expects a refusal. */
 const [alienShare, readerShare, refusedShare] = [0.06, 0.02, 0.35];
-const nothingFits = new Error('nothing fits');
+/** How often other actions prepare the resource for the one that was drawn. */
+const leadInShare = 0.6;
+
+class NothingFits extends Error {
+  kind?: string;
+}
 
 /** What an action or a law gets. `run` has what lasts: the cloud, the model, the observer and the counts. */
 export const newTurn = (run, random: Prng, tenant, title: string, action?: Action) => {
@@ -24,8 +29,8 @@ export const newTurn = (run, random: Prng, tenant, title: string, action?: Actio
     model.kinds[doc.$kind].isSharedWith?.(doc, tenant.id, model) ||
     doc.$project === tenant.id ||
     (!doc.$project && !model.kinds[doc.$kind].isSharedWith);
-  const oneOf = (docs: Doc[]): Doc => {
-    if (docs.length === 0) throw nothingFits;
+  const oneOf = (docs: Doc[], kind?: string): Doc => {
+    if (docs.length === 0) throw Object.assign(new NothingFits(), { kind });
     const doc = random.pick(docs);
     turn.touched.push(doc);
     return doc;
@@ -43,7 +48,10 @@ export const newTurn = (run, random: Prng, tenant, title: string, action?: Actio
           : model.deleted[kind].filter(({ id }) => !model.get(kind, id))),
       ];
       if (turn.alien || run.isPreparing || aliens.length === 0 || !random.chance(alienShare))
-        return oneOf(model.all(kind, (doc) => isRight(doc) && fits(doc)));
+        return oneOf(
+          model.all(kind, (doc) => isRight(doc) && fits(doc)),
+          kind,
+        );
       turn.alien = true;
       turn.alien = oneOf(aliens.filter(fits));
       return turn.alien;
@@ -63,10 +71,26 @@ export const newTurn = (run, random: Prng, tenant, title: string, action?: Actio
     pick: orAlien(isOwn),
     /** The same, or one that is shared with the project. */
     use: orAlien(isUsable),
-    own: (kind: string, fits = (_doc) => true) => oneOf(model.all(kind, (doc) => isOwn(doc) && fits(doc))),
+    own: (kind: string, fits = (_doc) => true) =>
+      oneOf(
+        model.all(kind, (doc) => isOwn(doc) && fits(doc)),
+        kind,
+      ),
     hasRoom: (kind: string) =>
       model.all(kind, (doc) => isOwn(doc) && !model.kinds[kind].isImplied?.(doc)).length <
       (model.kinds[kind].max ?? 2),
+    /** Takes another action first, or afterwards. That one takes no further ones. */
+    async take(other: Action, doc?: Doc, isPreparing = false): Promise<void> {
+      if (!run.isAside)
+        await step(
+          newTurn({ ...run, isAside: true, isPreparing }, random.fork(), tenant, other.title, other),
+          doc,
+        );
+    },
+    /** Tries to make one, also if the seed has switched that off. */
+    async make(kind: string): Promise<void> {
+      for (const maker of random.sample(run.reach.makersOf(kind), 1)) await turn.take(maker);
+    },
     number: () => ++run.counter.value,
     name: () => `n-${turn.number()}`,
     flag: () => random.chance(0.5),
@@ -87,15 +111,23 @@ export const newTurn = (run, random: Prng, tenant, title: string, action?: Actio
 };
 
 const prepare = async (turn, focus?: Doc) => {
-  const { action } = turn;
+  const { action, model, random, reach } = turn;
+  const mayLead = !turn.isAside && !turn.isPreparing;
   try {
     if (action.makes && !turn.hasRoom(action.makes)) return {};
     if (focus) turn.touched.push(focus);
     const doc = focus ?? (action.on && turn.pick(action.on));
+    if (doc && mayLead && !turn.alien && random.chance(leadInShare))
+      for (const title of model.kinds[doc.$kind].leadIn?.(doc, action, random) ?? [])
+        await turn.take(reach.named(title), doc, true);
     return { doc, plan: await action.plan(turn, doc) };
   } catch (thrown) {
+    if (thrown instanceof NothingFits) {
+      if (thrown.kind && mayLead && random.chance(leadInShare)) await turn.make(thrown.kind);
+      return {};
+    }
     // What a deleted resource names may be gone too.
-    if (thrown === nothingFits || (turn.alien && thrown instanceof TypeError)) return {};
+    if (turn.alien && thrown instanceof TypeError) return {};
     throw thrown;
   }
 };
@@ -136,5 +168,6 @@ export const step = async (turn, focus?: Doc): Promise<{ doc?: Doc } | undefined
   const isLeft = doc && !turn.alien && model.all(doc.$kind).includes(doc);
   if (isLeft && random.chance(0.1)) await checkReads(turn, doc);
   turn.reach.count(action, turn.alien === doc ? undefined : doc, isDone || action.isUnsupported);
+  if (isDone && plan.thenMakes) await turn.make(plan.thenMakes);
   return { doc: isLeft && (!doc.$project || doc.$project === tenant.id) ? doc : undefined };
 };

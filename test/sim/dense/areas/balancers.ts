@@ -11,13 +11,13 @@ const partsOf = (model, kind, id) => model.where(kind, '$parent', id);
 const octavia = (plural, more) => ({
   path: `${api}/${plural}`,
   filters: ['name'],
+  weight: 2,
   ignored: ['operating_status', 'provisioning_status'],
   ...more,
 });
 
 const kinds = {
   balancer: octavia('loadbalancers', {
-    max: 1,
     isBusy: (doc) => doc.provisioning_status !== 'ACTIVE',
     derived: {
       listeners: ({ id }, model) => asIds(partsOf(model, 'listener', id)),
@@ -28,6 +28,8 @@ const kinds = {
     refs: { $parent: ['balancer', 'cascade'], default_pool_id: ['pool', 'clear'] },
   }),
   pool: octavia('pools', {
+    max: 3,
+    leadIn: ({ members }) => (members.length > 0 ? [] : ['loadBalancer createMember']),
     refs: { $parent: ['balancer', 'cascade'] },
     derived: {
       members: ({ id }, model) => asIds(partsOf(model, 'member', id)),
@@ -124,12 +126,17 @@ const actions = {
         protocol: 'TCP',
         protocol_port: taken?.protocol_port ?? newPortNumber(turn),
       };
-      return { ...below(balancer, 'loadbalancer_id', fields), refused: taken };
+      const pool = turn.flag() && turn.pick('pool');
+      return {
+        ...below(balancer, 'loadbalancer_id', { ...fields, ...(pool && { default_pool_id: pool.id }) }),
+        refused: taken || (pool && pool.$parent !== balancer.id),
+      };
     },
-    change: (turn, doc) =>
-      turn.flag()
-        ? { fields: { default_pool_id: turn.pick('pool').id } }
-        : changing(listenerFields)(turn, doc),
+    change(turn, doc) {
+      if (turn.flag()) return changing(listenerFields)(turn, doc);
+      const pool = turn.pick('pool');
+      return { fields: { default_pool_id: pool.id }, refused: pool.$parent !== doc.$parent };
+    },
   }),
   ...record('Pool', 'pool', 'pool', {
     parent: 'balancer',
@@ -238,6 +245,7 @@ const quotas = quotaArea(
   'quota',
   (own) => Object.fromEntries(Object.entries(quotaKinds).map(([name, kind]) => [name, own(kind).length])),
   async ({ read }, id) => (await read(`${api}/quotas/${id}`)).quota,
+  quotaKinds,
 );
 
 export const balancers: Area = {

@@ -20,7 +20,8 @@ export const unprefixed = (prefix: string, headers) =>
   );
 
 export const objectsIn = (model, { id }) => model.where('object', '$bucket', id);
-export const keys = ['one', 'two'];
+/** In the order of a listing. None begins with another. */
+export const keys = ['a/one', 'a/two', 'b'];
 const versionsIn = (model, bucket) => objectsIn(model, bucket).flatMap(({ $versions }) => $versions);
 export const currentOf = ({ $versions: [newest] }) => (newest?.data === undefined ? undefined : newest);
 const currentIn = (model, bucket) => objectsIn(model, bucket).flatMap((object) => currentOf(object) ?? []);
@@ -115,13 +116,6 @@ const kinds = {
       ),
       policy: setting('policy', (text) => JSON.parse(text).Statement[0].Sid),
       acl: setting('acl', (text) => text.includes('AllUsers')),
-      /** All keys through S3, and through Swift those after the first. */
-      listed: async (doc, turn) => ({
-        all: tagsIn((await callS3(turn, ownerOf(turn, doc), 'GET', `/${doc.id}?list-type=2`)).text, 'Key'),
-        later: (
-          (await turn.read(`${swiftPath(doc.$project, doc.id)}?format=json&marker=${keys[0]}`)) || []
-        ).map(({ name }) => name),
-      }),
       async swift(doc, turn) {
         const { headers } = await turn.cloud.site.call(
           ownerOf(turn, doc),
@@ -135,12 +129,6 @@ const kinds = {
       },
     },
     derived: {
-      listed(doc, model) {
-        const all = objectsIn(model, doc)
-          .filter(currentOf)
-          .map(({ $path }) => $path[1]);
-        return { all, later: all.filter((key) => key !== keys[0]) };
-      },
       count: (doc, model) => currentIn(model, doc).length,
       bytes: (doc, model) => (bytes) =>
         doc.versioning || bytes === sum(currentIn(model, doc), ({ data }) => data.length),

@@ -135,7 +135,8 @@ const switchTotp = (isOn: boolean) =>
 
 const domainOf = (turn) =>
   turn.model.all('domain').length > 1 && turn.flag() ? turn.pick('domain').id : 'default';
-const enabling = (turn) => turn.some({ ...labels(turn), enabled: turn.random.chance(0.7) });
+const enabling = (turn, { enabled }) =>
+  enabled && turn.flag() ? turn.some(labels(turn)) : { enabled: !enabled };
 const implying = (isAdding) =>
   link(
     'inference',
@@ -156,7 +157,7 @@ const joining = (isAdding) =>
 const actions = {
   ...record('Domain', 'domain', 'domain', {
     create: (turn) => ({ fields: labels(turn) }),
-    change: (turn) => ({ fields: enabling(turn) }),
+    change: (turn, doc) => ({ fields: enabling(turn, doc) }),
     remove: ({ model }, { id, enabled }) => ({
       refused: enabled,
       effect: () => model.drop(...model.where('project', 'domain_id', id)),
@@ -173,7 +174,7 @@ const actions = {
       };
       return { fields, shows: { $parent: parent?.id }, refused: parent && !parent.enabled, may: /disabled/ };
     },
-    change: (turn) => ({ fields: enabling(turn), may: /subtree|parent|disabled/ }),
+    change: (turn, doc) => ({ fields: enabling(turn, doc), may: /subtree|parent|disabled/ }),
   }),
   ...tagActions('replaceProjectTags deleteProjectTags addProjectTag deleteProjectTag', 'project'),
   ...record('User', 'user', 'user', {
@@ -186,7 +187,7 @@ const actions = {
     },
     change(turn, user) {
       const password = turn.random.chance(0.3) && turn.name();
-      const fields = password ? { password } : enabling(turn);
+      const fields = password ? { password } : enabling(turn, user);
       const shows = password && { password: undefined, $password: password };
       return { fields, shows, effect: () => (password || fields.enabled === false) && endTokens(user) };
     },
@@ -248,5 +249,7 @@ const actions = {
       },
   ),
 };
+
+actions.updateUser.weight = 3;
 
 export const identity: Area = { kinds, actions: inApi('identity ', actions, { isAdmins: true }), probe };

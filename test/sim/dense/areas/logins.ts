@@ -39,7 +39,7 @@ export const proofOf = (turn, { id, $password: password, $hasTotp }) => ({
 });
 export const logIn = ({ cloud }, identity, scope?) =>
   cloud.site.call(anonymous, 'POST', `${api}/auth/tokens?nocatalog`, { auth: { identity, scope } });
-export const rolesIn = (answer) => (isOk(answer) ? idsOf(answer.json.token.roles) : []);
+export const rolesIn = (answer) => (isOk(answer) ? idsOf(answer.json.token.roles ?? []) : []);
 
 /** A plan that the user sends, with a token for the project if there is one. Undefined if it gets none. */
 export const asUser = async (turn, user, project, plan) => {
@@ -55,6 +55,13 @@ export const validate = ({ cloud }, text: string) =>
   cloud.site.call({}, 'GET', `${api}/auth/tokens?nocatalog`, undefined, {
     headers: { 'x-subject-token': text },
   });
+
+/** So that there is always one that an action could end. */
+const keepToken = async (turn, user): Promise<void> => {
+  const answer = await logIn(turn, proofOf(turn, user));
+  if (isOk(answer))
+    user.$tokens = [{ text: answer.headers['x-subject-token'] }, ...(user.$tokens ?? [])].slice(0, 3);
+};
 
 /** A login gives just the roles that the model works out. An earlier token gives those or none, and none once it has ended. */
 export const probe = async (turn) => {
@@ -73,16 +80,15 @@ export const probe = async (turn) => {
           rolesIn(await logIn(turn, proofOf(turn, user), { project: { id: project.id } })),
         ),
       );
+    if (!user.$tokens?.some(({ isEnded }) => !isEnded)) await keepToken(turn, user);
     for (const { text, project, isEnded } of user.$tokens ?? [])
       await eventually(turn, async () => {
-        const roles = rolesIn(await validate(turn, text));
+        const answer = await validate(turn, text);
+        if (isEnded && isOk(answer)) return `a token of ${user.id} has ended, and is valid`;
+        const roles = rolesIn(answer);
         return (
           roles.length > 0 &&
-          differs(
-            `the roles of a token of ${user.id}`,
-            isEnded ? [] : wanted(user, model.get('project', project)),
-            roles,
-          )
+          differs(`the roles of a token of ${user.id}`, wanted(user, model.get('project', project)), roles)
         );
       });
   }

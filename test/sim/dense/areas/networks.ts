@@ -296,6 +296,7 @@ const quotas = quotaArea(
   'quota',
   (own) => Object.fromEntries(Object.entries(quotaKinds).map(([name, kind]) => [name, own(kind).length])),
   async ({ read }, id) => (await read(`${api}/quotas/${id}/details`)).quota,
+  quotaKinds,
 );
 
 export const networks: Area = {

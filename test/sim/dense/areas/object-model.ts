@@ -1,4 +1,4 @@
-/** What a reader must find of an object. Each bucket has two keys, and the model has each key's versions, newest first. A delete marker has no data. */
+/** What a reader must find of an object. Each bucket has three keys, and the model has each key's versions, newest first. A delete marker has no data. */
 import { hash } from 'node:crypto';
 import { isOk } from '../../whole/site.ts';
 import { any } from '../compare.ts';
@@ -28,6 +28,8 @@ const opennessOf = (doc, model) => {
 };
 export const object = {
   weight: 2,
+  leadIn: (doc, { title }) =>
+    title.includes('uploadId') ? ['s3 POST:object?uploads'] : currentOf(doc) ? [] : ['s3 PUT:object'],
   refs: { $bucket: ['bucket', 'cascade'] },
   list: async ({ model }) =>
     model

@@ -4,6 +4,7 @@ import { dayMs } from '../../../../proto/units.ts';
 import { epochMs } from '../../node.ts';
 import { type Area, inApi, newEntries, on } from '../action.ts';
 import { accountOf, currentOf, objectsIn, prefixed, tagsIn } from './buckets.ts';
+import { checkListing } from './listings.ts';
 import { bucketOf, digest, object } from './object-model.ts';
 
 const isShut = ({ openness }) => !openness.s3 && !openness.swift;
@@ -265,5 +266,6 @@ const swiftActions = {
 
 export const objects: Area = {
   kinds: { object },
+  probe: checkListing,
   actions: { ...inApi('s3 ', s3Actions), ...inApi('object ', swiftActions) },
 };

@@ -6,7 +6,7 @@ import { volumesOf } from '../disks.ts';
 import { isBootable } from './images.ts';
 import { hasSubnet, isFree, newPort } from './network-model.ts';
 import { pointsAt } from './points.ts';
-import { flavorOf, portsOf } from './server-states.ts';
+import { flavorOf, leadIn, portsOf } from './server-states.ts';
 import { snapshotsOf } from './volume-model.ts';
 
 const states = {
@@ -47,6 +47,7 @@ export const server = {
   path: `${api}/servers`,
   all: '/detail?all_tenants=1',
   weight: 3,
+  leadIn,
   filters: ['name', 'status'],
   isBusy: (doc) => doc['OS-EXT-STS:task_state'],
   ignored: [

@@ -27,7 +27,8 @@ const beginResize = (server, flavor) => {
 };
 
 const rebuild = (turn, server) => {
-  const image = turn.use('image', isBootable);
+  const mayBeSame = turn.random.chance(0.3);
+  const image = turn.use('image', (each) => isBootable(each) && (mayBeSame || each.id !== server.image?.id));
   const root = rootVolumeOf(turn.model, server);
   const fields = turn.some({ name: turn.name(), description: turn.name(), metadata: newEntries(turn) });
   return {
@@ -73,7 +74,7 @@ const snapshot = (isBackup: boolean) => (turn, server) => {
 };
 
 const actions = Object.fromEntries([
-  act('rebuild', 'ACTIVE SHUTOFF ERROR', rebuild),
+  act('rebuild', 'ACTIVE SHUTOFF ERROR', rebuild, { weight: 3 }),
   act('resize', 'ACTIVE SHUTOFF', (turn, server) => {
     const flavor = turn.use('flavor', ({ name }) => name !== server.flavor.original_name);
     return {

@@ -40,9 +40,31 @@ export const act = (
         (from !== 'any' && !isIn(server, from)) || (!more?.ignoresLock && isLockedOut(server, turn.isAdmins));
       return made && { ...made, body: { [name]: made.value ?? null }, refused: isBarred || made.refused };
     },
-    more,
+    { from: from === 'any' ? undefined : from, ...more },
   ),
 ];
+
+/** By status: the actions that lead there from `ACTIVE`, and back. */
+export const ways: Record<string, readonly [there: string, back: string]> = {
+  SHUTOFF: ['os-stop', 'os-start'],
+  PAUSED: ['pause', 'unpause'],
+  SUSPENDED: ['suspend', 'resume'],
+  RESCUE: ['rescue', 'unrescue'],
+  VERIFY_RESIZE: ['resize', 'confirmResize'],
+  SHELVED_OFFLOADED: ['shelve', 'unshelve'],
+  ERROR: ['os-resetState', 'os-resetState'],
+};
+
+/** So that each action is tried from each status that allows it. */
+export function* leadIn(server: Doc, { from, title }, random): Iterable<string> {
+  const titleOf = (name: string): string => `compute actOnServer:${name}`;
+  if (title === titleOf('unlock')) return yield titleOf('lock');
+  if (server.locked) yield titleOf('unlock');
+  const wanted = random.pick((from ?? `ACTIVE ACTIVE SHUTOFF ${server.status}`).split(' '));
+  if (server.status === wanted) return;
+  if (ways[server.status]) yield titleOf(ways[server.status][1]);
+  if (server.status === 'ACTIVE' && ways[wanted]) yield titleOf(ways[wanted][0]);
+}
 
 export const flavorOf = ({ name, vcpus, ram, disk, extra_specs }) => ({
   original_name: name,

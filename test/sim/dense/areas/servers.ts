@@ -265,6 +265,7 @@ const quotas = quotaArea(
     };
   },
   async ({ read }, id) => (await read(`${api}/os-quota-sets/${id}/detail`)).quota_set,
+  { instances: 'server', cores: 'server', ram: 'server', server_groups: 'serverGroup' },
 );
 
 export const servers: Area = {

@@ -67,7 +67,8 @@ const volumeActions = Object.fromEntries([
     return { value: { image_id: image.id }, refused, shows: { ...fromImage(image), status: 'available' } };
   }),
   actOnVolume('os-retype', withData, (turn, volume) => {
-    const { id } = turn.use('volumeType');
+    const mayBeSame = turn.random.chance(0.2);
+    const { id } = turn.use('volumeType', (type) => mayBeSame || type.id !== volume.volume_type_id);
     return { value: { new_type: id }, refused: id === volume.volume_type_id, shows: { volume_type_id: id } };
   }),
   actOnVolume(
@@ -341,6 +342,13 @@ const quotas = quotaArea(
     backup_gigabytes: sizeOf(own('backup')),
   }),
   async ({ read }, id) => (await read(`${api}/os-quota-sets/${id}?usage=true`)).quota_set,
+  {
+    volumes: 'volume',
+    snapshots: 'snapshot',
+    gigabytes: 'volume',
+    backups: 'backup',
+    backup_gigabytes: 'backup',
+  },
 );
 
 export const volumes: Area = {
