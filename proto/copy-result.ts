@@ -32,7 +32,7 @@ const labels = { missing: 'Missing: ', access: 'Access: ' } as const;
 export const missingNote = (text: string): string => labels.missing + text;
 export const accessNote = (text: string): string => labels.access + text;
 export const isMissingNote = (note: string): boolean => note.startsWith(labels.missing);
-export const isAccessNote = (note: string): boolean => note.startsWith(labels.access);
+const isAccessNote = (note: string): boolean => note.startsWith(labels.access);
 
 export const resultOf = (copied: readonly Copied[]): CopyResult => {
   const whole: Record<string, number> = {};
@@ -93,9 +93,19 @@ export const requireComplete = ({ isComplete }: Pick<CopyResult, 'isComplete'>, 
   if (!isComplete) throw new ShoalError('DAMAGED', advice);
 };
 
-const namesShownMax = 20;
+const namesShownMax = 50;
 
 /** For a note that names people or rules. */
 export const someOf = (names: readonly string[]): string =>
   names.slice(0, namesShownMax).join(', ') +
   (names.length > namesShownMax ? ` and ${names.length - namesShownMax} more` : '');
+
+const revivedLabel = accessNote('As in the backup, ');
+
+/** For access that a restore gives back, and that may have been revoked after the backup. */
+export const revivedNote = (clause: string): string => `${revivedLabel}${clause}.`;
+export const isRevivedNote = (note: string): boolean => note.startsWith(revivedLabel);
+
+/** Empty without a name. */
+export const revivedNotes = (clause: string, names: readonly string[]): string[] =>
+  names.length > 0 ? [revivedNote(`${clause}: ${someOf([...new Set(names)])}`)] : [];

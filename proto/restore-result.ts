@@ -1,5 +1,5 @@
 /** The results of the two kinds of restore: into a running cluster, and of a whole cloud. */
-import { accessNote, type Copied, type CopyResult, missingNote, printable, resultOf } from './copy-result.ts';
+import { type Copied, type CopyResult, missingNote, printable, resultOf } from './copy-result.ts';
 import type { RestoredItem, ShownRestore } from './rest/cluster/backup-restore.ts';
 import type { RestoreNote, RestoreReport } from './restore.ts';
 
@@ -9,7 +9,7 @@ export const copiedItem = ({ kind, id, name, status, notes = [] }: RestoredItem)
   notes: status === 'failed' ? [missingNote(notes.join(' '))] : notes,
 });
 
-const nothingRestored = 'Nothing was restored. What exists already is left as it is.';
+const nothingRestored = 'Nothing was restored. A restore overwrites nothing that exists.';
 
 /** As far as it has come. */
 export const restoreResult = ({
@@ -33,10 +33,12 @@ export const subjectOf = ({ type, id, name }: RestoreNote): string =>
 export const isLoss = ({ kind, isLeftOut }: RestoreNote): boolean =>
   kind === 'damaged' || (kind === 'missing' && !isLeftOut);
 
-const labelled = (note: RestoreNote): string =>
-  isLoss(note) ? missingNote(note.text) : note.kind === 'access' ? accessNote(note.text) : note.text;
+const labelled = (note: RestoreNote): string => (isLoss(note) ? missingNote(note.text) : note.text);
 
-export const reportResult = ({ counts, notes }: Pick<RestoreReport, 'counts' | 'notes'>): CopyResult => {
+export const reportResult = (
+  { counts, notes }: Pick<RestoreReport, 'counts' | 'notes'>,
+  accessNotes: readonly string[],
+): CopyResult => {
   const wholeOf = (type: string, count: number): number => {
     const harmed = new Set(notes.flatMap((note) => (note.type === type && isLoss(note) ? note.id : [])));
     return Math.max(0, count - harmed.size);
@@ -46,7 +48,10 @@ export const reportResult = ({ counts, notes }: Pick<RestoreReport, 'counts' | '
     return [type, wholeOf(type, count)] as const;
   });
   return {
-    ...resultOf(notes.map((note) => ({ subject: subjectOf(note), notes: [labelled(note)] }))),
+    ...resultOf([
+      ...notes.map((note) => ({ subject: subjectOf(note), notes: [labelled(note)] })),
+      { notes: accessNotes },
+    ]),
     whole: Object.fromEntries(whole.filter(([, count]) => count > 0)),
   };
 };

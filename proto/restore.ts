@@ -33,9 +33,8 @@ export interface RestoreNote {
    * repaired  it disagreed with another record, or was in the middle of a change
    * changed   every restore changes it, because it belongs to the old hosts or could harm the old cluster
    * unavailable  a standby lacks something that it needs, such as a host with room or a network
-   * access    somebody gains or loses access
    */
-  readonly kind: 'damaged' | 'missing' | 'repaired' | 'changed' | 'unavailable' | 'access';
+  readonly kind: 'damaged' | 'missing' | 'repaired' | 'changed' | 'unavailable';
   /** It is missing because it had no data, or because the backup was not meant to hold it. The restore is still complete. */
   readonly isLeftOut?: true;
   /** Such as `server` or `port`. */

@@ -1,4 +1,5 @@
 /** The load balancers that a project lacks of its saved ones. Each comes back whole, with new ids for all its parts. */
+import { revivedNotes } from '../../proto/copy-result.ts';
 import { ShoalError } from '../../proto/error.ts';
 import { getSubnet } from '../network/model/access.ts';
 import { ports, subnets } from '../network/model/collections.ts';
@@ -96,6 +97,10 @@ const makeBalancer = async (
   if (!port) return undefined;
   const id = await restoring.idFor(balancer.id);
   await associateAgain(work, savedPort.id, port, notes);
+  const open = saved.listeners.map(
+    ({ port, allowedCidrs }) => `port ${port} to ${allowedCidrs?.join(' and ') ?? 'any address'}`,
+  );
+  notes.push(...revivedNotes('it opens', open));
   return records.create(balancers, balancer, id, (tx, record) =>
     insertTree(work, tx, saved, record, port, subnetIds),
   );

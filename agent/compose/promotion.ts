@@ -14,6 +14,7 @@ import { restoredRole } from '../backup/archive/lineage.ts';
 import { emptyCluster } from '../backup/restore/empty/destination.ts';
 import { openPendingChunks } from '../backup/restore/empty/pending-chunks.ts';
 import { reportText } from '../backup/restore/empty/report-text.ts';
+import { accessNotes } from '../backup/restore/empty/restored-access.ts';
 import { runRestore } from '../backup/restore/engine.ts';
 import { openSource } from '../backup/restore/source/archive-source.ts';
 import { directly } from '../backup/restore/source/target-error.ts';
@@ -100,7 +101,10 @@ const importBackup = async (
   await fence.guard(applySettings)(core, settings);
   const file = join(core.directory, restoreReportFile);
   const notes = [...(state.forecast ?? []), ...restored.report.notes];
-  const report = await fileReport(core, { ...restored.report, notes });
+  const passed = state.backups.find(({ id }) => id === state.newestId);
+  const later =
+    passed && openSource(archive, await archive.backup(passed.clusterId, passed.id), directly, signal);
+  const report = await fileReport(core, { ...restored.report, notes }, await accessNotes(source, later));
   await claim.change({
     ...nextPhase(state, 'promoted'),
     siteRows: [],

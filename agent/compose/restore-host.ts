@@ -18,9 +18,10 @@ import type { Archive, Manifest } from '../backup/archive/port.ts';
 import { emptyCluster } from '../backup/restore/empty/destination.ts';
 import { holderOf } from '../backup/restore/empty/fetch-rest.ts';
 import type { RestoredSettings } from '../backup/restore/empty/restore-settings.ts';
+import { accessNotes } from '../backup/restore/empty/restored-access.ts';
 import { runRestore } from '../backup/restore/engine.ts';
 import { openSource } from '../backup/restore/source/archive-source.ts';
-import { chooseBackup, originText } from '../backup/restore/source/choose-backup.ts';
+import { chooseBackup, newestAfter, originText } from '../backup/restore/source/choose-backup.ts';
 import { directly } from '../backup/restore/source/target-error.ts';
 import { throttledMsMax } from '../backup/target/limits.ts';
 import { findKey } from '../cluster/settings/setting-key.ts';
@@ -45,6 +46,8 @@ import { retryUntilDone } from './retry.ts';
 interface Backup {
   readonly archive: Archive;
   readonly manifest: Manifest;
+  /** The last backup of the same cloud, if that is another. */
+  readonly newest: Manifest | undefined;
   readonly request: RestoreRequest;
 }
 
@@ -70,7 +73,7 @@ const fill = async (
   { runtime, say }: World,
   core: Core,
   start: () => void,
-  { archive, manifest, request }: Backup,
+  { archive, manifest, newest, request }: Backup,
 ): Promise<RestoredHost> => {
   const { directory } = core;
   const { pending } = openRestoredData(core);
@@ -92,6 +95,7 @@ const fill = async (
     { ...request, withhold: withheldHere(core) },
   );
   const { report, settings } = await runRestore(runtime, source, { kind: 'cloud' }, destination);
+  const access = await accessNotes(source, newest && openSource(archive, newest, directly));
   const role = restoredRole(manifest, request, core.config.profile === 'rehearsal');
   await pending.changeSource((origin) => origin && { ...origin, lineage: manifest.lineage, role });
   const text = originText(manifest, request);
@@ -105,7 +109,7 @@ const fill = async (
     await adminLogin(core, await openIdentityParts(core), 'shoal init --from', notes),
     core.machine.files,
   );
-  const whole = await fileReport(core, { ...report, notes: [...notes, ...report.notes] });
+  const whole = await fileReport(core, { ...report, notes: [...notes, ...report.notes] }, access);
   return { host: describeHost(config), credentials, report: whole };
 };
 
@@ -126,12 +130,14 @@ export const restoreHost = async (
     await repairMarker(machine.targets.openStore(runtime, access), access.key, new AbortController().signal);
     return open();
   });
-  const manifest = chooseBackup(await archive.backups(), request);
+  const listing = await archive.backups();
+  const manifest = chooseBackup(listing, request);
+  const newest = newestAfter(listing, manifest);
 
   const name = clusterName ?? manifest.clusterName;
   return foundCluster(world, plan, { name, keys: manifest.keys }, (core, start) => {
     say(`Restoring backup ${manifest.id} of ${new Date(manifest.startedAtMs).toISOString()}`);
-    return fill(world, core, start, { archive, manifest, request }).catch(async (error: unknown) => {
+    return fill(world, core, start, { archive, manifest, newest, request }).catch(async (error: unknown) => {
       await archive.release(holderOf(core.cluster.clusterId));
       throw error;
     });

@@ -6,8 +6,12 @@ import { reportResult } from '../../proto/restore-result.ts';
 import type { Core } from './core.ts';
 import { writeJson } from './found-cluster.ts';
 
-export const fileReport = async (core: Core, draft: RestoreReport): Promise<Required<RestoreReport>> => {
-  const result = reportResult(draft);
+export const fileReport = async (
+  core: Core,
+  draft: RestoreReport,
+  accessNotes: readonly string[],
+): Promise<Required<RestoreReport>> => {
+  const result = reportResult(draft, accessNotes);
   const report = { ...draft, result };
   await writeJson(core, join(core.directory, restoreReportFile), report);
   core.journal.append({

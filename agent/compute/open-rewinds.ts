@@ -6,12 +6,15 @@ import { walkRows } from '../table/rows/walk-rows.ts';
 import { walkPageRows } from './limits.ts';
 import type { ServerRewinds } from './port.ts';
 import { projectServers } from './record/records.ts';
-import { type CopyParts, checkCopy, copyServer, launchWaiter } from './rewind/copy-server.ts';
+import { portNotes } from './rewind/copied-fields.ts';
+import { type CopyParts, checkCopy, copyNotes, copyServer, launchWaiter } from './rewind/copy-server.ts';
+import { newInstanceNotes } from './rewind/new-instance.ts';
 import { remainingNics } from './rewind/remaining-nics.ts';
 import { requestRewind } from './rewind/request-rewind.ts';
 import type { PrepareRewind } from './rewind/rewind-job.ts';
-import { machineNotes, newMacNotes, nicsForCopy, requireChoices } from './rewind/same-machine.ts';
+import { newMacNotes, nicsForCopy, requireChoices } from './rewind/same-machine.ts';
 import { coverServer, findLiveServer, saveServer } from './rewind/save-server.ts';
+import { portsOf } from './server/server-ports.ts';
 import { listAction, type SubmitParts } from './server/submit.ts';
 
 export const openServerRewinds = (
@@ -36,15 +39,27 @@ export const openServerRewinds = (
     macNotes: (choices, before, after) => newMacNotes(formats, choices, before, after),
     async duplicate(asker, caller, original, copy, signal) {
       // The networks and security groups of that time may be gone, or no longer wanted.
-      const { nics, lost } = original
-        ? { nics: nicsForCopy((await saveServer(parts, original)).nics, copy.saved.nics), lost: [] }
+      const present = original && (await saveServer(parts, original));
+      const { nics, lost } = present
+        ? { nics: nicsForCopy(present.nics, copy.saved.nics), lost: [] }
         : await remainingNics(parts.ports, caller, copy.saved.nics);
-      await copyServer(parts, caller, { ...copy, nics }, signal);
-      const notes = [...lost, ...machineNotes(formats, copy.saved.record)];
+      const portsBefore = original
+        ? await portsOf(parts.ports, original)
+        : nics.map(({ isClosed = false, securityGroupIds }) => ({
+            portSecurity: isClosed || securityGroupIds.length > 0,
+          }));
+      const presentUserData = present?.boot.userData ?? null;
+      await copyServer(parts, caller, { ...copy, nics, presentUserData }, signal);
+      const notes = [
+        ...lost,
+        ...(await copyNotes(parts, copy.saved.record)),
+        ...newInstanceNotes(copy, presentUserData),
+      ];
       const created = await findLiveServer(parts, copy.id, caller.projectId);
       if (!created) return notes;
       await listAction(parts, asker, created, 'create', 0);
-      return [...notes, ...newMacNotes(formats, copy, nics, (await saveServer(parts, created)).nics)];
+      const ports = await portsOf(parts.ports, created);
+      return [...notes, ...newMacNotes(formats, copy, nics, ports), ...portNotes(portsBefore, ports)];
     },
     onRewind(prepare) {
       listener = prepare;

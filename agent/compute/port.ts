@@ -126,7 +126,6 @@ export interface ServerRewinds {
   ): Promise<string[]>;
 }
 
-// What needs no running Compute: its kinds of records, its part of a restore into an empty cluster, and its settings.
 export { chunkUser } from './image/base-images.ts';
 export { machineExports } from './machine/machine-disks.ts';
 export { maintenanceConflict } from './place/maintenance.ts';
@@ -140,6 +139,8 @@ export { findVolume, volumesOf } from './record/volume-disks.ts';
 export { computeKinds, serverKind } from './restore/kinds.ts';
 export { fleetTable, offerSiteHosts } from './restore/restore-fleet.ts';
 export { restoreCompute } from './restore/restore-records.ts';
+// What needs no running Compute: its kinds of records, its part of a restore into an empty cluster, and its settings.
+export { newInstanceNotes } from './rewind/new-instance.ts';
 export { localDisksProblem } from './rewind/rewind-plan.ts';
 export { describeMachine, disksInGuestOrder } from './rewind/saved-machine.ts';
 export { cpuSettingFields, loadSettingFields, roomSettingFields } from './settings.ts';

@@ -1,4 +1,5 @@
 /** Brings a deleted project back from a backup, with its id, so that what it has left is its own again. */
+import { accessNote, revivedNote } from '../../proto/copy-result.ts';
 import { hasCode, ShoalError } from '../../proto/error.ts';
 import { exists, type Outcome, restored } from '../flow/restoring.ts';
 import type { DeletedProjects } from './deleted-projects.ts';
@@ -45,18 +46,20 @@ export const openProjectRevival = (
     return roleInCopy(directory, roleId);
   };
 
-  /** Counts those whose user, group or role is gone, and those that have lost their cloud-wide power. */
+  /** Names those that it gives. Counts those whose user, group or role is gone, and those that have lost their cloud-wide power. */
   const give = async (
     id: string,
     saved: readonly SavedGrant[],
-  ): Promise<{ droppedCount: number; loweredCount: number }> => {
+  ): Promise<{ holders: string[]; droppedCount: number; loweredCount: number }> => {
+    const holders: string[] = [];
     let [droppedCount, loweredCount] = [0, 0];
     for (const { partitionKey, sortKey, row } of saved) {
       // It came from a mapping, and the user's next login decides anew.
       if (row.untilMs !== undefined) continue;
       const [, , roleId = '', mark] = sortKey.split('/');
       const actor = parseActorKey(partitionKey);
-      if (!(await directory[actor.kind](actor.id)) || !(await directory.role(roleId))) {
+      const holder = await directory[actor.kind](actor.id);
+      if (!holder || !(await directory.role(roleId))) {
         droppedCount++;
         continue;
       }
@@ -70,8 +73,12 @@ export const openProjectRevival = (
         inherited: mark !== undefined,
       };
       await directory.changing('holdings', partitionKey, () => directory.grants.give(grant));
+      const role = (await directory.role(given))?.name ?? given;
+      holders.push(
+        `${actor.kind} ${holder.name} (${actor.id}) has the role ${role}${grant.inherited ? ' below it' : ''}`,
+      );
     }
-    return { droppedCount, loweredCount };
+    return { holders, droppedCount, loweredCount };
   };
 
   return {
@@ -109,13 +116,14 @@ export const openProjectRevival = (
         );
       if (await directory.projects.find(domainId, row.name)) throw taken();
       // First, because they mean nothing until the project exists, and a repeat stops once it does.
-      const { droppedCount, loweredCount } = await give(id, grants);
+      const { holders, droppedCount, loweredCount } = await give(id, grants);
       await directory.tree.plant(row);
       await directory
         .changing('project', id, () => directory.projects.create(domainId, row))
         .catch((error: unknown) => Promise.reject(hasCode(error, 'CONFLICT') ? taken(error) : error));
       deleted.announce(id);
       return restored(id, [
+        ...holders.map(revivedNote),
         'Quotas, flavor and volume type permissions, trusts and policies of restore points are not restored.',
         ...(hasParent ? [] : ['Its parent is deleted, so it is at the top of its domain.']),
         ...(droppedCount > 0
@@ -123,7 +131,9 @@ export const openProjectRevival = (
           : []),
         ...(loweredCount > 0
           ? [
-              `Cloud-wide roles that their holders no longer have (${loweredCount}) are left out. An admin becomes a member.`,
+              accessNote(
+                `Cloud-wide roles that their holders no longer have (${loweredCount}) are left out. An admin becomes a member.`,
+              ),
             ]
           : []),
       ]);

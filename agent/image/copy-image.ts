@@ -1,5 +1,5 @@
 /** A new image from a saved one. It is created and filled like any other, so its quota and format are checked. */
-import { missingNote } from '../../proto/copy-result.ts';
+import { accessNote, missingNote, revivedNote } from '../../proto/copy-result.ts';
 import { hasCode, ShoalError } from '../../proto/error.ts';
 import { readSavedContent } from '../chunk/content/saved-content.ts';
 import { contentLength } from '../chunk/port.ts';
@@ -83,8 +83,9 @@ export const copyImage = (
     }
     const isOpen = image.visibility === 'public' || image.visibility === 'community';
     const mayPublish = restoring.isHome && (restoring.isAdmin || image.visibility === 'community');
-    if (isOpen && !mayPublish) notes.push(`It was ${image.visibility}, and is private now.`);
-    if (image.members?.length) notes.push('It is no longer shared with other projects.');
+    if (isOpen && !mayPublish) notes.push(accessNote(`It was ${image.visibility}, and is private now.`));
+    if (isOpen && mayPublish) notes.push(revivedNote(`its visibility is ${image.visibility}`));
+    if (image.members?.length) notes.push(accessNote('It is no longer shared with other projects.'));
     if ('block_device_mapping' in properties) notes.push('It names volume snapshots by their old ids.');
     await images.create(principalOf(restoring), {
       ...properties,

@@ -38,6 +38,8 @@ export interface NicPlan {
   readonly securityGroupIds: readonly string[];
   /** Without groups, it does not get the default one either. */
   readonly isClosed?: boolean;
+  /** A new port gets port security, whatever the network's default. */
+  readonly isSecured?: boolean;
   /** A new port gets it if it is free. It is one that the project has had, never one from a request. */
   readonly macAddress?: string;
 }

@@ -1,5 +1,6 @@
 /** The routes of restore points. */
 
+import { briefResult, resultOf } from '../../proto/copy-result.ts';
 import { ShoalError } from '../../proto/error.ts';
 import { rewindRoutes } from '../../proto/rest/cluster/rewind.ts';
 import { parseKeep, parseLock, parseMoment, parsePolicy } from '../../proto/rewind.ts';
@@ -110,9 +111,21 @@ const serveSubject = (context: Context, { http, poke }: ServeParts, kind: Subjec
     const { id, point, undoPointId, notes } = await (name === undefined
       ? rewind(context, call, found, moment, stopped)
       : copyPoint(context, call, found, moment, name, { keepsStopped: stopped, isNewInstance: newInstance }));
-    const detail = { pointId: point.id, ...(name === undefined ? { undoPointId } : { copyId: id }) };
+    const result = name === undefined ? undefined : resultOf([{ countsAs: kind, notes }]);
+    const detail = {
+      pointId: point.id,
+      ...(result ? { copyId: id, ...briefResult(result) } : { undoPointId }),
+    };
     call.record(`${kind}.rewind`, subjectIn(found).id, detail, kind === 'server' ? 'accepted' : 'done');
-    return { body: { id, point: pointView(context, point), undoPointId, notes: [...notes] } };
+    return {
+      body: {
+        id,
+        point: pointView(context, point),
+        undoPointId,
+        notes: [...notes],
+        ...(result && { result }),
+      },
+    };
   });
 };
 

@@ -113,7 +113,7 @@ const addKind = (restore: Command, kind: RestoreKind, description: string): void
       .option('--stopped', 'leave all restored servers stopped')
       .option(
         '--new-instance',
-        'give servers a new instance id and no user data, so that cloud-init sets up the network again',
+        'give servers a new instance id and none of their user data, so that cloud-init sets up the network again',
       );
   command
     .option(

@@ -2,6 +2,7 @@
 
 import { type Command, Option } from 'commander';
 import { cloneServer } from '../../proto/client/clone.ts';
+import { resultLines, resultOf } from '../../proto/copy-result.ts';
 import type { Server } from '../../proto/rest/compute/server-answer.ts';
 import { baseCompute, type Client } from '../client.ts';
 import { type Pairs, pairs, repeatable, wholeNumber } from '../option-values.ts';
@@ -102,7 +103,7 @@ export const serverCommands = (program: Command): void => {
     servers,
     async (api, [wanted = '', name = ''], { stopped }: { stopped?: true }) => {
       const { id, notes } = await cloneServer(api, (await find(api, servers, wanted)).id, { name, stopped });
-      for (const note of notes) say(note);
+      for (const line of resultLines(resultOf([{ notes }]))) say(line);
       return {
         id,
         until: async ({ status }) =>

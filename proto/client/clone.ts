@@ -16,7 +16,7 @@ export const cloneServer = async (
   { cluster }: Pick<Services, 'cluster'>,
   id: string,
   { name, stopped }: CloneOptions,
-): Promise<Pick<Rewound, 'id' | 'notes'>> => {
+): Promise<Pick<Rewound, 'id' | 'notes' | 'result'>> => {
   const { id: pointId } = await cluster
     .call('POST /servers/:id/restore-points', { id, body: { keep } })
     .catch((cause: unknown) => {

@@ -245,6 +245,16 @@ test('drill: lost data or a lost manifest fails it, and a target that is down or
   t.deepEqual(await rig.leftovers(), []);
 });
 
+test('drill: a backup that has only an earlier copy of its volume fails it', async (t) => {
+  const rig = await openRig(t);
+  const { id, volumeId } = await rig.newServer();
+  const warnings = [`Cannot back up volume ${volumeId} of project p1`];
+  await rig.backUp({ facts: { warnings, startedAtMs: Date.now() + 60_000 } });
+  const { result } = await rig.drill(id);
+  t.is(result.status, 'failed');
+  t.regex(result.reason, /^The backup is incomplete. volume data: This backup could not capture it/);
+});
+
 test('drill: two hosts on a schedule drill each server once, one at a time', async (t) => {
   const rig = await openRig(t);
   await boot(rig.api, rig.cloud);

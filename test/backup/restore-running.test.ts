@@ -77,6 +77,10 @@ test('a deleted server comes back with its volume, addresses and deleted group, 
   const empty = await rig.backUp();
   const [one, other] = await Promise.all([restore(web), restore(web)]);
   t.like(one, { status: 'succeeded', backup: first.id });
+  t.regex(
+    [one, other].flatMap(({ result }) => result.access).join(),
+    /its port has: the security group web.+the floating IP .+ points to it/,
+  );
   const { newId } = itemOf(one, 'server');
   t.is(itemOf(other, 'server').newId, newId);
   t.deepEqual(await readAll(newId), ['saved', 'saved']);
@@ -272,6 +276,43 @@ test('a restore that finds nothing says if its project is incomplete in that bac
   const text = `Cannot find volume "data" in backup ${backup}`;
   t.is(await refusal('member:p1'), `${text}, which is incomplete`);
   t.is(await refusal('member:p2'), text);
+});
+
+test('all who read an incomplete backup learn what it lacks of their project', async (t) => {
+  const rig = await openRestoreRig(t);
+  const [volumeId, first] = [await rig.newVolume(), await rig.backUp()];
+  const missed = `Cannot back up ${describeResource({ kind: 'volume', id: volumeId, name: 'data', projectId: 'p1' })}`;
+  const facts = { warnings: [`${missed}: /srv is away`] };
+  const { id: backup } = await rig.backUp({ projects: ['p2'], facts });
+  const contents = async (token) => (await rig.call('GET', '/backup-contents', undefined, token)).body;
+  t.like(await contents('reader:p1'), {
+    backups: [{ isComplete: false }, { isComplete: true }],
+    result: { isComplete: false, missing: [missed] },
+  });
+  t.like(await contents('reader:p2'), { backups: [{ isComplete: true }], warnings: [] });
+  t.like(await rig.restore({ kind: 'volume', name: 'data', as: 'copy' }), {
+    status: 'succeeded',
+    backup: first.id,
+    warnings: [`The newer backup ${backup} is incomplete, and lacks volume "data".`],
+  });
+
+  // It has carried an earlier copy over.
+  await rig.backUp({ facts: { ...facts, startedAtMs: Date.now() + dayMs } });
+  const project = await rig.restore({ kind: 'project', name: 'p1', into: 'p2' }, 'admin:p0');
+  t.is(project.status, 'incomplete');
+  t.regex(project.result.missing.join(), /^volume data: This backup could not capture it[^,]*,[^,]*$/);
+});
+
+test('a restored server names a key pair that its owner has deleted', async (t) => {
+  const rig = await openRestoreRig(t);
+  const public_key = `ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI${'A'.repeat(43)}`;
+  await rig.nova.ok('POST', '/os-keypairs', { keypair: { name: 'laptop', public_key } });
+  const { id } = await rig.newServer({ key_name: 'laptop' });
+  await rig.backUp();
+  const accessOf = async (as) => (await rig.restore({ kind: 'server', name: id, as })).result.access.join();
+  t.notRegex(await accessOf('one'), /laptop/);
+  await rig.nova.ok('DELETE', '/os-keypairs/laptop');
+  t.regex(await accessOf('two'), /no longer has the key pair laptop/);
 });
 
 test('a tenant learns nothing of other projects or of the target, and a reader restores nothing', async (t) => {

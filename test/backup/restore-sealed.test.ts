@@ -39,3 +39,21 @@ test('chosen servers come back sealed with their addresses, whatever the quota, 
   t.like(await startSealedRestore(parts, request), { projectId, end: { status: 'succeeded' } });
   t.deepEqual([await rig.ownedBy(projectId), rig.stagedDisks()], [[], []]);
 });
+
+test("a standby's test is incomplete if the backup has missed a bucket of its project", async (t) => {
+  const rig = await openSealedRig(t);
+  const warnings = ['p1', 'p2'].map((id) => `Cannot back up bucket "of-${id}" of project ${id}`);
+  const { id, startedAtMs } = await rig.backUp({ facts: { warnings } });
+  const started = await startSealedRestore(rig.hosts[0].parts, {
+    subject: { id: 'p1', name: 'p1', projectId: 'p1' },
+    as: 'test',
+    userId: 'u',
+    backup: { targetId: rig.home.target.id, clusterId: 'c1', id, atMs: startedAtMs },
+    sealed: { listedIn: 'standby', purpose: 'standby test' },
+  });
+  const { status, result } = await rig.ended(started.id, 'admin:p0');
+  t.deepEqual(
+    [status, result.missing],
+    ['incomplete', ['bucket of-p1: The backup could not take all of it.']],
+  );
+});

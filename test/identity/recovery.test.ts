@@ -130,7 +130,10 @@ test('a revived project returns below its parent with the roles that still can, 
     grant(roleId('service')),
   ];
   const { status, notes } = await revival.revive(saved, grants, 'new');
-  t.regex(notes.join('\n'), /^Quotas.*\nRole .*\(2\).*\nCloud-wide .*\(1\).*$/);
+  t.regex(
+    notes.join('\n'),
+    /^Access: .* has the role reader below it\.\nQuotas.*\nRole .*\(2\).*\nAccess: Cloud-wide .*\(1\).*$/,
+  );
   t.deepEqual([status, heard, (await revival.revive(saved, [], null)).status], ['restored', [id], 'exists']);
   t.deepEqual((await admin.get(`projects/${projectId}?subtree_as_ids`)).subtree, { [id]: null });
   const scopes = sorted(await admin.get(`role_assignments?scope.project.id=${id}`), 'scope');

@@ -118,7 +118,12 @@ test("a copy names the project's own kernel, and is published only at home by so
     const made = await copy({ visibility, members: [] }, who);
     t.deepEqual(
       [made.visibility, made.notes],
-      isKept ? [visibility, []] : ['private', [`It was ${visibility}, and is private now.`]],
+      isKept
+        ? [
+            visibility,
+            visibility === 'shared' ? [] : [`Access: As in the backup, its visibility is ${visibility}.`],
+          ]
+        : ['private', [`Access: It was ${visibility}, and is private now.`]],
     );
   }
   const kept = { ramdisk_id: 'gone', block_device_mapping: '[]' };

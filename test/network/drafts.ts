@@ -1,4 +1,5 @@
 /** The records of networks and load balancers as a backup has them, and their copy into a project without a job. */
+
 import { balancerKinds } from '../../agent/balancer/collections.ts';
 import { restoreBalancers } from '../../agent/balancer/restore-project.ts';
 import { RecordCopy } from '../../agent/flow/copy-records.ts';
@@ -8,6 +9,7 @@ import { networkKinds } from '../../agent/network/model/collections.ts';
 import { restoreTopology } from '../../agent/network/restore/restore-topology.ts';
 import { openNetworkRestore } from '../../agent/network/restore/saved-network.ts';
 import { shardOf } from '../../agent/table/transaction/keys.ts';
+import { isRevivedNote } from '../../proto/copy-result.ts';
 import { withoutIds } from './requests.ts';
 
 export const kinds = [...networkKinds, ...balancerKinds];
@@ -25,7 +27,7 @@ export const draftOf = async (
 
 /** From project a. `run` resolves with a line for each item that does not simply exist. */
 export const copyInto = ({ store }, draft, projectId, settings = {}) => {
-  const [ids, lines] = [new Map(), []];
+  const [ids, lines, revived] = [new Map(), [], []];
   const restoring = {
     projectId,
     isHome: projectId === 'a',
@@ -35,7 +37,8 @@ export const copyInto = ({ store }, draft, projectId, settings = {}) => {
     idFor: async (id) => ids.get(id) ?? ids.set(id, crypto.randomUUID()).get(id),
     async item(kind, { name }, work) {
       const outcome = await work().catch(({ message }) => ({ status: 'failed', notes: [message] }));
-      const { status, notes } = outcome;
+      const [{ status }, notes] = [outcome, outcome.notes.filter((note) => !isRevivedNote(note))];
+      revived.push(...outcome.notes.filter(isRevivedNote));
       const title = [status, kind, name].filter(Boolean).join(' ');
       if (status !== 'exists' || notes.length > 0)
         lines.push(title, ...notes.map((note) => `- ${withoutIds(note)}`));
@@ -46,6 +49,8 @@ export const copyInto = ({ store }, draft, projectId, settings = {}) => {
   const work = openNetworkRestore({ network: store, formats: fixedFormats() }, records);
   return {
     work,
+    /** The notes on access that has come back, which `run` leaves out. */
+    revived,
     idOf: ({ id }) => ids.get(id),
     async run() {
       await restoreTopology(work);

@@ -1,6 +1,8 @@
 /** Saved ports and load balancers, restored into a running cluster. */
+
 import test from 'ava';
 import { restoreNic, savedPortsOf } from '../../agent/network/restore/restore-ports.ts';
+import { isRevivedNote } from '../../proto/copy-result.ts';
 import { check, memberAt, serving, startBalancers } from '../balancer/requests.ts';
 import { hostId } from '../membership/fake-network.ts';
 import { copyInto, draftOf } from './drafts.ts';
@@ -25,7 +27,7 @@ test('a port keeps its settings, and gets other addresses only where its own are
     allowed_address_pairs,
   });
   const bare = await addPort({ ...at(), port_security_enabled: false });
-  const { run } = copyInto(net, await draftOf(net), 'a');
+  const { run, revived } = copyInto(net, await draftOf(net), 'a');
   for (const each of [port, bare]) await net.is(net.remove(each));
   await addPort({ ...at('10.0.0.7'), mac_address });
   const lines = await run();
@@ -45,6 +47,7 @@ test('a port keeps its settings, and gets other addresses only where its own are
   });
   t.like(copy.allowed_address_pairs, [{ mac_address: copy.mac_address }, allowed_address_pairs[1]]);
   t.deepEqual([bareCopy.fixed_ips, bareCopy.port_security_enabled], [[], false]);
+  t.regex(revived.join(), /its port has no port security/);
 });
 
 for (const isAdmin of [false, true])
@@ -56,7 +59,8 @@ for (const isAdmin of [false, true])
     const saved = await Array.fromAsync(settings, (each) => addPort({ project_id: 'a', ...each }));
     const { run } = copyInto(net, await draftOf(net), 'a', { isAdmin });
     for (const each of saved) await net.is(net.remove(each));
-    const note = "- Its port on another project's network has port security, and no allowed address pairs.";
+    const note =
+      "- Access: Its port on another project's network has port security, and no allowed address pairs.";
     const item = isAdmin ? ['restored port'] : ['restored port', note];
     t.deepEqual(await run(), [
       ...item,
@@ -93,7 +97,8 @@ test("a server's NICs keep their order, and bring the network and the groups tha
   const port = await net.service.ports.get(absent);
   t.like(port, { name: '', description: '', adminStateUp: true, deleteOnRelease: true, portSecurity: true });
   t.like(port, { fixedIps: [{ address: '10.0.0.2' }], securityGroups: [{ projectId: 'b' }] });
-  t.deepEqual([port.tags, port.dhcpOptions, port.addressPairs, notes], [[], [], [], []]);
+  t.deepEqual([port.tags, port.dhcpOptions, port.addressPairs], [[], [], []]);
+  t.deepEqual(notes, ['Access: As in the backup, its port has: the security group default.']);
   t.is(await restoreNic(work, { ...nic, networkId: absent }, absent, notes), undefined);
   t.regex(notes.join(), /gone or no longer shared/);
 });
@@ -134,7 +139,9 @@ test('floating IPs and forwardings point at a restored NIC again, unless they ar
   };
   t.deepEqual(await restore(), [], 'the originals are free');
   for (const each of saved) await is(remove(each));
-  t.deepEqual(await restore(), []);
+  const notes = await restore();
+  t.true(notes.every(isRevivedNote));
+  t.regex(notes.join(), /floating IP 192.0.2.3 points to it.*tcp ports 1:1 of 192.0.2.4 are forwarded/);
   t.like(await show(ip), { ...target, port_id: copies[0].id });
   t.like(await net.get(path), rules);
   await is(remove(copies[1]));
@@ -145,7 +152,7 @@ test('floating IPs and forwardings point at a restored NIC again, unless they ar
     /192.0.2.3 does not point to it. It is in use.*tcp ports 1:1 .* associated/,
   );
   await change(ip, { port_id: null });
-  t.regex((await restore())[0], /already has the floating IP 192.0.2.4/);
+  t.regex((await restore()).join(), /already has the floating IP 192.0.2.4/);
   for (const each of [ip, forwarder]) await is(remove(each));
   t.regex((await restore()).join(), /no longer has it.*no longer has that floating IP/);
 });

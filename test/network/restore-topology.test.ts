@@ -6,7 +6,7 @@ import { brokenInvariants } from './invariants.ts';
 import { absent, at, idsOf, ipsOf, provider, startRequests } from './requests.ts';
 
 const routes = [{ destination: '10.9.0.0/16', nexthop: '10.0.0.9' }];
-const madePrivate = '- It was a shared, external or provider network, and is a private one now.';
+const madePrivate = '- Access: It was a shared, external or provider network, and is a private one now.';
 
 test('only an admin at home restores what only an admin can set on a network', async (t) => {
   const net = await startRequests(t);
@@ -41,7 +41,7 @@ test('only an admin at home restores what only an admin can set on a network', a
     ...[network, madePrivate],
     ...[network, madePrivate, noDefault],
     ...[network, madePrivate, '- Its MTU was 1500, and is 1450 now.'],
-    ...[network, '- RBAC policies that shared it with single projects are left out: 1.', noPool],
+    ...[network, '- Access: RBAC policies that shared it with single projects are left out: 1.', noPool],
     ...['omitted subnet pool', '- Subnet pools are not restored.'],
   ]);
   const plain = {
@@ -165,7 +165,7 @@ test("groups that name each other come back together, and a changed default grou
   const { run, idOf } = copyInto(net, await draftOf(net), 'b');
   t.deepEqual(await run(), [
     'restored security group db',
-    "- Its rules that name another project's group are left out.",
+    "- Access: Its rules that name another project's group are left out.",
     'restored security group web',
   ]);
   const remotes = async (group) =>

@@ -32,7 +32,7 @@ export type DiskContents = Readonly<Record<string, SnapshotRef>>;
 export interface CopyChoices {
   /** It is not started, even if the saved server was running. */
   readonly keepsStopped?: boolean | undefined;
-  /** Its guest sees the copy's own id as its instance id, and gets no user data. */
+  /** Its guest sees the copy's own id as its instance id, and does not get the original's user data. */
   readonly isNewInstance?: boolean | undefined;
 }
 
@@ -41,6 +41,8 @@ export interface ServerCopy extends CopyChoices {
   readonly id: string;
   readonly name: string;
   readonly saved: SavedServer;
+  /** The original's, which a restore point does not hold. */
+  readonly presentUserData?: string | null;
   /** A volume that has no entry here is left out. */
   readonly disks: DiskContents;
   /** Default: new addresses on the saved networks. */

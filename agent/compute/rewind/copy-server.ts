@@ -1,5 +1,6 @@
 /** A new server from a saved one and the content of its disks, by the saga that creates every server. */
 
+import { accessNote } from '../../../proto/copy-result.ts';
 import { ShoalError } from '../../../proto/error.ts';
 import { newUuid } from '../../../proto/ids.ts';
 import { deadline } from '../../base/deadline.ts';
@@ -30,6 +31,8 @@ import { newBuild } from '../record/server-state.ts';
 import { findVolume } from '../record/volume-disks.ts';
 import type { Ports } from '../server/server-ports.ts';
 import { hostNameOf } from '../server/server-request.ts';
+import { bootFields, keptFields, serverFields, serverNotes } from './copied-fields.ts';
+import { newUserData } from './new-instance.ts';
 import { machineNotes, requireChoices, sameMachine } from './same-machine.ts';
 
 export interface CopyParts {
@@ -121,11 +124,25 @@ const planNics = async (
       ...planned.map((plan) => ({
         ...plan,
         ...(isClosed && { isClosed }),
+        ...(!portId && (isClosed || securityGroupIds.length > 0) && { isSecured: true }),
         ...(macAddress && { macAddress }),
       })),
     );
   }
   return plans;
+};
+
+/** How the copy differs from the saved server, and whether it lets in a key that was withdrawn. */
+export const copyNotes = async ({ formats, records }: CopyParts, saved: Server): Promise<string[]> => {
+  const { key, userId } = saved;
+  const pair = key && (await records.keyPairs.get(userId, key.name));
+  return [
+    ...machineNotes(formats, saved),
+    ...serverNotes(saved),
+    ...(key && pair?.publicKey !== key.publicKey
+      ? [accessNote(`Its owner no longer has the key pair ${key.name}, but that key still opens the guest.`)]
+      : []),
+  ];
 };
 
 /**
@@ -149,7 +166,7 @@ export const checkCopy = async (parts: CopyParts, caller: Caller, saved: Server)
   ]);
   return [
     ...(now || flavor.basedOn ? [] : [`Its flavor ${flavor.name} is gone. It has the size that it had.`]),
-    ...machineNotes(parts.formats, saved),
+    ...(await copyNotes(parts, saved)),
   ];
 };
 
@@ -166,24 +183,28 @@ const planCopy = async (parts: CopyParts, caller: Caller, copy: ServerCopy): Pro
   const { id, name, saved } = copy;
   const hardware = await hardwareForCopy(parts, saved.record);
   const flavor = withoutDevices(saved.record.flavor);
-  const { image, key, metadata, description = null, tags = [], diskConfig } = saved.record;
   const { own, copies, volumes } = planDisks(parts, copy);
   const nics = await planNics(parts, caller, copy.nics ?? saved.nics);
   const portIds = nics.map(({ portId }) => portId);
   const isSameMachine = parts.formats.has('guestIdentity');
-  // Under a new instance id the guest would run it again, and first-boot scripts format disks.
-  const userData = isSameMachine && !copy.isNewInstance ? saved.boot.userData : null;
+  const userData = copy.isNewInstance
+    ? newUserData(copy.presentUserData ?? saved.boot.userData)
+    : isSameMachine
+      ? saved.boot.userData
+      : null;
   const server: Server = {
     ...newBuild(parts.runtime.clock.wallMs()),
     ...{ id, name, projectId: caller.projectId, userId: caller.userId, hostName: hostNameOf(name, id) },
-    ...{ image, flavor, hardware, key, metadata, description, tags, diskConfig, disks: own },
-    ...(saved.record.chosenProperties && { chosenProperties: saved.record.chosenProperties }),
+    description: null,
+    tags: [],
+    ...keptFields(serverFields, saved.record),
+    flavor,
+    hardware,
+    disks: own,
     ...{ launchIndex: 0, reservationId: `r-${id.slice(0, 8)}`, accessIPv4: '', accessIPv6: '' },
     macAddress: null,
     // An image that took over the id of its own since then is not its image.
     rebuiltAtMs: saved.record.rebuiltAtMs ?? saved.record.createdAtMs,
-    // The guest may mount its disks by name.
-    ...(saved.record.ownDevices && { ownDevices: saved.record.ownDevices }),
     bootPortIds: portIds,
     hasConfigDrive: saved.record.hasConfigDrive !== false || nics.length === 0,
     hasUserData: userData !== null,
@@ -192,7 +213,7 @@ const planCopy = async (parts: CopyParts, caller: Caller, copy: ServerCopy): Pro
     ...(isSameMachine && sameMachine(copy, portIds)),
   };
   const boot = {
-    ...saved.boot,
+    ...keptFields(bootFields, saved.boot),
     userData,
     adminPassword: saved.boot.adminPassword || drawPassword(parts.runtime.chance),
   };

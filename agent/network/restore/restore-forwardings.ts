@@ -1,5 +1,7 @@
 /** Port forwardings come back when their floating IP or their port does, if the project has the other too. */
+
 import { isDeepStrictEqual } from 'node:util';
+import { accessNote, revivedNote } from '../../../proto/copy-result.ts';
 import { floatingIps } from '../model/collections.ts';
 import { forwardingsOf } from '../model/forwardings.ts';
 import type { FloatingIpRecord, ForwardingRecord, PortRecord } from '../records.ts';
@@ -24,16 +26,17 @@ export const forwardAgain = async (
   const isBack = (rule: ForwardingRecord): boolean =>
     rule.portId === port.id && rule.protocol === protocol && isDeepStrictEqual(rule.external, external);
   const id = (await work.records.current(floatingIps, saved.id))?.id;
-  const why = await work
+  const range = `${protocol} ports ${formatRange(external)}`;
+  const lost = (why: string): string =>
+    accessNote(`The ${range} of ${saved.address} are not forwarded. ${why}`);
+  const note = await work
     .change(async (tx) => {
       const now = id === undefined ? undefined : await floatingIps.get(tx, id);
-      if (!now) return 'The project no longer has that floating IP.';
-      if (!forwardingsOf(now).some(isBack)) await saveForwarding(tx, work, now, body);
-      return undefined;
+      if (!now) return lost('The project no longer has that floating IP.');
+      if (forwardingsOf(now).some(isBack)) return undefined;
+      await saveForwarding(tx, work, now, body);
+      return revivedNote(`the ${range} of ${now.address} are forwarded`);
     })
-    .catch((error: unknown) => refusal(error).message);
-  if (why)
-    notes.push(
-      `The ${protocol} ports ${formatRange(external)} of ${saved.address} are not forwarded. ${why}`,
-    );
+    .catch((error: unknown) => lost(refusal(error).message));
+  if (note) notes.push(note);
 };

@@ -1,4 +1,6 @@
 /** Security groups with their rules. Those that name each other come back in one transaction. */
+
+import { accessNote, revivedNotes } from '../../../proto/copy-result.ts';
 import type { CopyHooks } from '../../flow/copy-records.ts';
 import { restored } from '../../flow/restoring.ts';
 import { rules, securityGroups } from '../model/collections.ts';
@@ -6,6 +8,7 @@ import type { RuleRecord, SecurityGroupRecord } from '../records.ts';
 import { matchKey } from '../resources/rule-match.ts';
 import { defaultKey, defaultName } from '../resources/security-groups.ts';
 import type { Transaction } from '../store/port.ts';
+import { ruleText } from './access-text.ts';
 import { type NetworkRestore, needs } from './saved-network.ts';
 
 const rulesOf = (work: NetworkRestore, groupId: string): RuleRecord[] =>
@@ -45,7 +48,10 @@ const insertGroup = async (
   const all = rulesOf(work, saved.id);
   const kept = await work.records.insertParts(tx, rules, all, ids);
   return [
-    ...(kept.length < all.length ? ["Its rules that name another project's group are left out."] : []),
+    ...(kept.length < all.length
+      ? [accessNote("Its rules that name another project's group are left out.")]
+      : []),
+    ...revivedNotes('it allows', kept.map(ruleText)),
     ...(isSecondDefault ? [`The project has another default group, so it is named ${name}.`] : []),
   ];
 };

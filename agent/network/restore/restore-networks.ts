@@ -1,5 +1,6 @@
 /** A network comes back with its subnets and its shares, in one transaction. */
 
+import { accessNote, revivedNotes } from '../../../proto/copy-result.ts';
 import type { RbacAction } from '../../../proto/rest/network/rbac.ts';
 import { mtuMaxOf } from '../../fabric/spec/mtu.ts';
 import type { CopyHooks } from '../../flow/copy-records.ts';
@@ -14,6 +15,7 @@ import type { NetworkRecord, RbacPolicyRecord, SubnetRecord } from '../records.t
 import { policiesOf, setPolicies } from '../resources/rbac-policies.ts';
 import { claimSegment, physicalNetworkOf, segmentationId } from '../resources/segments.ts';
 import type { Reader, Transaction } from '../store/port.ts';
+import { policyText, publicUses } from './access-text.ts';
 import { groupFor } from './restore-groups.ts';
 import { type NetworkRestore, needs } from './saved-network.ts';
 
@@ -64,11 +66,16 @@ const makeNetwork = async (
   );
 
   if ((saved.isShared || isPublic || isProvider) && !isPrivileged)
-    notes.push('It was a shared, external or provider network, and is a private one now.');
+    notes.push(accessNote('It was a shared, external or provider network, and is a private one now.'));
   if (kept.length < policies.length)
     notes.push(
-      `RBAC policies that shared it with single projects are left out: ${policies.length - kept.length}.`,
+      accessNote(
+        `RBAC policies that shared it with single projects are left out: ${policies.length - kept.length}.`,
+      ),
     );
+  notes.push(
+    ...revivedNotes('it is shared', [...(isPrivileged ? publicUses(saved) : []), ...kept.map(policyText)]),
+  );
   if (mtu < saved.mtu) notes.push(`Its MTU was ${saved.mtu}, and is ${mtu} now.`);
   if (saved.isDefault) notes.push('It is no longer the default external network.');
   for (const { cidr, subnetPoolId } of parts)

@@ -1,4 +1,6 @@
 /** Ports come back with their MAC and IP addresses where those are free, and get new ones where not. */
+import { isDeepStrictEqual } from 'node:util';
+import { accessNote, revivedNote, revivedNotes } from '../../../proto/copy-result.ts';
 import { ShoalError } from '../../../proto/error.ts';
 import type { FixedIpBody } from '../../../proto/rest/network/bodies.ts';
 import { claimAddress, releaseAddress } from '../address/allocator.ts';
@@ -68,6 +70,25 @@ export const addressNotes = (before: Partial<PortRecord>, after: PortRecord): st
         `The address ${address} is not free. It has ${addressesOf(after).join(', ') || 'none'} now.`,
     );
 
+/** Empty if the original port still lets the same through. */
+const filterNotes = async (work: NetworkRestore, saved: SavedPort, port: PortRecord): Promise<string[]> => {
+  const reader = work.store.reader();
+  const original = saved.id === undefined ? undefined : await ports.get(reader, saved.id);
+  const filterOf = (each: PortRecord): unknown[] => [
+    each.adminStateUp,
+    each.portSecurity,
+    each.securityGroupIds,
+    each.addressPairs.map(({ address }) => address),
+  ];
+  if (!port.adminStateUp || (original && isDeepStrictEqual(filterOf(original), filterOf(port)))) return [];
+  if (!port.portSecurity) return [revivedNote('its port has no port security')];
+  const groups = await securityGroups.getMany(reader, port.securityGroupIds);
+  return revivedNotes('its port has', [
+    ...groups.map(({ id, name }) => `the security group ${name || id}`),
+    ...port.addressPairs.map(({ address }) => `the allowed address ${address}`),
+  ]);
+};
+
 /** Undefined, with a note, if the project has no network for it. */
 export const makePort = async (
   work: NetworkRestore,
@@ -88,7 +109,9 @@ export const makePort = async (
   const portSecurity =
     wasSecure || (!mayPose && chosen.portSecurity && !(wasLeftToLan && chosen.isUnmanaged));
   if (portSecurity !== wasSecure || (!mayPose && addressPairs.length > 0))
-    notes.push("Its port on another project's network has port security, and no allowed address pairs.");
+    notes.push(
+      accessNote("Its port on another project's network has port security, and no allowed address pairs."),
+    );
 
   const port = await work.records.create(ports, resolved as PortRecord, id, async (tx, resource) => {
     const network = await networks.require(tx, chosen.id);
@@ -121,7 +144,7 @@ export const makePort = async (
   });
   if (saved.macAddress && port.macAddress !== saved.macAddress)
     notes.push(`The MAC address ${saved.macAddress} is not free. It has ${port.macAddress} now.`);
-  notes.push(...addressNotes(saved, port));
+  notes.push(...addressNotes(saved, port), ...(await filterNotes(work, saved, port)));
   return port;
 };
 
@@ -142,16 +165,18 @@ export const associateAgain = async (
       ...(addressesOf(port).includes(fixedAddress) && { fixed_ip_address: fixedAddress }),
     };
     const id = (await work.records.current(floatingIps, saved.id))?.id;
-    const why = await work
+    const lost = (why: string): string =>
+      accessNote(`The floating IP ${saved.address} does not point to it. ${why}`);
+    const note = await work
       .change(async (tx) => {
         const now = id === undefined ? undefined : await floatingIps.get(tx, id);
-        if (!now) return 'The project no longer has it.';
-        if (now.association) return now.association.portId === port.id ? undefined : 'It is in use.';
+        if (!now) return lost('The project no longer has it.');
+        if (now.association) return now.association.portId === port.id ? undefined : lost('It is in use.');
         await updateFloatingIp(tx, work.caller, now, body);
-        return undefined;
+        return revivedNote(`the floating IP ${now.address} points to it`);
       })
-      .catch((error: unknown) => refusal(error).message);
-    if (why) notes.push(`The floating IP ${saved.address} does not point to it. ${why}`);
+      .catch((error: unknown) => lost(refusal(error).message));
+    if (note) notes.push(note);
   }
 };
 

@@ -85,6 +85,7 @@ const attach = async (
   }
   const body = {
     network_id: nic.networkId,
+    ...(nic.isSecured && { port_security_enabled: true }),
     ...(nic.fixedIp && { fixed_ips: [{ ip_address: nic.fixedIp }] }),
     ...((nic.securityGroupIds.length > 0 || nic.isClosed) && {
       security_groups: [...new Set(nic.securityGroupIds)],

@@ -5,6 +5,7 @@
 
 import { createHash } from 'node:crypto';
 import { Readable } from 'node:stream';
+import { revivedNotes } from '../../../proto/copy-result.ts';
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import type { Uuid } from '../../../proto/ids.ts';
 import { type Code, codeName } from '../../../proto/policy.ts';
@@ -30,6 +31,7 @@ import { restoreBucketRow } from '../restore-bucket.ts';
 import type { BucketRow } from '../saved-bucket.ts';
 import { openSeals } from '../seal.ts';
 import { nameOfVersionKey, versionKey } from '../version/versions.ts';
+import { grantText } from './bucket-access.ts';
 import { type BucketPlan, type SavedBucket, withoutGrants } from './publish-bucket.ts';
 
 /** Objects that are copied side by side. Each holds a few chunks in memory. */
@@ -105,6 +107,7 @@ export const copyObjects = async (
   const id = to.id as Uuid;
   const oldSeals = openSeals(dataKeys, runtime.chance, () => false);
   const counts = { expired: 0, copied: 0 };
+  const granted = new Set<string>();
   let damage: ShoalError | undefined;
   const renamed = (upload: string): Uuid =>
     drawUuid({
@@ -254,6 +257,8 @@ export const copyObjects = async (
 
   const copyRow = async (unit: Unit): Promise<void> => {
     const { table, sortKey, row } = unit;
+    for (const grant of (keepsAccess && (row as Partial<ObjectFacts>).grants) || [])
+      granted.add(grantText(grant));
     if (table === 'object' || table === 'object/version') return copyObject(unit);
     const name = nameOfVersionKey(sortKey);
     const upload = renamed(sortKey.slice(name.length + 1));
@@ -265,5 +270,8 @@ export const copyObjects = async (
 
   for await (const units of byTable(rows)) await mapLimit(units, objectsAtOnce, copyRow, signal);
   if (damage && counts.copied === 0) throw damage;
-  return counts.expired > 0 ? [`Objects whose expiry time has passed (${counts.expired}) stay expired.`] : [];
+  return [
+    ...(counts.expired > 0 ? [`Objects whose expiry time has passed (${counts.expired}) stay expired.`] : []),
+    ...revivedNotes('some of its objects have ACLs', [...granted]),
+  ];
 };

@@ -1,5 +1,6 @@
 /** The settings of a bucket that is restored into a running cluster, and the one step that makes it appear. */
 
+import { accessNote, revivedNotes } from '../../../proto/copy-result.ts';
 import { ShoalError } from '../../../proto/error.ts';
 import type { Uuid } from '../../../proto/ids.ts';
 import { mapLimit } from '../../base/map-limit.ts';
@@ -19,6 +20,7 @@ import { lostContainer, type RenameContainer } from '../references.ts';
 import { isBucketName } from '../s3/bucket.ts';
 import { quotaSums } from '../use-case/room.ts';
 import { nameOfVersionKey } from '../version/versions.ts';
+import { bucketOpenings } from './bucket-access.ts';
 
 export interface SavedBucket {
   readonly container: ContainerRow;
@@ -80,7 +82,16 @@ export const planBucket = (context: Context, saved: SavedBucket, move: Move, not
   const hasPolicy = policy !== undefined && policyNames(context.codes()).includes(policy);
   if (!keepsAccess)
     notes.push(
-      'It is private: access lists, a bucket policy, TempURL keys and access logging are not copied.',
+      accessNote(
+        'It is private: access lists, a bucket policy, TempURL keys and access logging are not copied.',
+      ),
+    );
+  else
+    notes.push(
+      ...revivedNotes(
+        'these give access',
+        bucketOpenings(saved.container).map(({ text }) => text),
+      ),
     );
   if (events?.length) notes.push('Its event notifications are not restored.');
   if (policy !== undefined && !hasPolicy)

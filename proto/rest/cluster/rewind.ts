@@ -1,6 +1,8 @@
 /** Restore points of servers and volumes, their policies and their quota. For the members of a project. */
+
 import { type Static, type TSchema, Type } from 'typebox';
 import { route } from '../route.ts';
+import { Result } from './backup-restore.ts';
 
 const Nullable = <Schema extends TSchema>(schema: Schema) => Type.Union([schema, Type.Null()]);
 const Strict = { additionalProperties: false } as const;
@@ -81,8 +83,10 @@ const Rewound = Type.Object({
   point: RestorePoint,
   /** The point that the present becomes. Null for a copy, and after a rewind that has stopped halfway. */
   undoPointId: Nullable(Type.String()),
-  /** A sentence for each disk that does not get the point's content. */
+  /** A sentence for each thing that is not as in the point. */
   notes: Type.Array(Type.String()),
+  /** Only for a copy. */
+  result: Result,
 });
 export type Rewound = Static<typeof Rewound>;
 

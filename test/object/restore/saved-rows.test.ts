@@ -89,6 +89,8 @@ const copied = async (
   return { ...s3, plan, notes, seen };
 };
 
+const publicObjects = 'Access: As in the backup, some of its objects have ACLs: READ for AllUsers.';
+
 test('saved rows make the same bucket in an empty cluster, with its references and expiry', async (t) => {
   const source = await filled(t);
   const { rows } = source;
@@ -150,7 +152,10 @@ test('a copy keeps locks, rules and expiry, and its grants only under its own na
   ]) {
     const s3 = await copied(t, source, { name });
     const { call, seen } = s3;
-    t.deepEqual(s3.notes, ['Objects whose expiry time has passed (1) stay expired.']);
+    t.deepEqual(s3.notes, [
+      'Objects whose expiry time has passed (1) stay expired.',
+      ...(name === 'reef' ? [publicObjects] : []),
+    ]);
     t.deepEqual(await publishBucket(s3.objects, s3.plan), []);
     const rows = await rowsOf(s3, name);
     t.is(tablesOf(rows), tablesOf(source.rows));
@@ -171,7 +176,7 @@ test('a copy names each object and version whose data is lost', async (t) => {
   const { seen, notes, content } = await copied(t, source, { rows, isDamaged: ({ length }) => length > 9 });
   t.deepEqual(
     [seen.lost.sort(), notes, content.chunks.size],
-    [['held', `held ${source.version}`, 'long'], [], 1],
+    [['held', `held ${source.version}`, 'long'], [publicObjects], 1],
   );
 });
 
@@ -186,7 +191,11 @@ test('a copy that cannot be published is discarded with all its rows and chunks'
 });
 
 test('a plan drops what cannot come along, and says so', (t) => {
-  const bucket = { policy: '{}', logging: {}, tags: { a: '1' } };
+  const bucket = {
+    policy: '{"Statement":{"Effect":"Allow","Principal":{"AWS":["p2"]}}}',
+    logging: {},
+    tags: { a: '1' },
+  };
   const archive = { container: 'old', mode: 'stack' };
   const row = { readList: 'r', writeList: 'w', metadata: { 'temp-url-key-2': 'k', a: '1' }, bucket, archive };
   const notes = [];
@@ -195,7 +204,12 @@ test('a plan drops what cannot come along, and says so', (t) => {
       .container;
   for (const more of [{}, { policy: 'replica-3-ssd' }])
     t.deepEqual(plan(more, [], {}), { ...row, ...more, id, closing: null });
-  t.deepEqual(notes, []);
+  t.deepEqual(
+    [...new Set(notes.splice(0))],
+    [
+      'Access: As in the backup, these give access: the TempURL key in temp-url-key-2, read access for r, write access for w, the bucket policy for p2.',
+    ],
+  );
   t.deepEqual(
     plan({ policy: 'ec-4-2', bucket: { ...bucket, events: [{}] } }, [{}], {
       isHome: false,

@@ -1,4 +1,5 @@
 /** Projects that come and go within one action, and the check of what a restore or a fork has made. */
+import { isRevivedNote } from '../../../proto/copy-result.ts';
 import { secondMs } from '../../../proto/units.ts';
 import { admin } from '../whole/site.ts';
 import { cluster, compute, identity, network, volume } from '../whole/tenants.ts';
@@ -179,7 +180,7 @@ export const checkCopies = async (turn, saved: Saved, restore, wanted: Doc[]): P
       const { ports } = await turn.read(`${network}/ports?device_id=${item.newId}`);
       const count = saved.port.filter(({ device_id }) => device_id === item.id).length;
       judge(
-        item.notes.length === 0 &&
+        item.notes.every(isRevivedNote) &&
           differs(`the number of ports of the copy of ${item.id}`, count, ports.length),
       );
     }

@@ -15,7 +15,6 @@ const titles: Readonly<Record<RestoreNote['kind'] | 'lost', string>> = {
   unavailable: 'Not available at this site',
   repaired: 'Repaired',
   changed: 'Changed for the new cluster',
-  access: 'Access',
 };
 
 const sectionOf = (note: RestoreNote): string =>
@@ -29,7 +28,12 @@ const extentOf = (notes: readonly RestoreNote[]): string =>
       : '';
 
 export const noteText = (note: RestoreNote): string => `${subjectOf(note)}: ${printable(note.text)}`;
-const lineOf = (note: RestoreNote): string => `  ${noteText(note)}`;
+
+const section = (title: string, lines: readonly string[]): string[] => {
+  const more = lines.length - notesShownMax;
+  const shown = [...lines.slice(0, notesShownMax), ...(more > 0 ? [`and ${more} more`] : [])];
+  return lines.length > 0 ? [`${title}:`, ...shown.map((line) => `  ${line}`)] : [];
+};
 
 export const reportText = ({
   backupId,
@@ -38,19 +42,17 @@ export const reportText = ({
   counts,
   dataBytes,
   notes,
+  result,
 }: RestoreReport): string =>
   [
     `Restored ${extentOf(notes)}backup ${backupId} of cluster ${clusterName}, from ${backupAt}`,
     Object.entries(counts)
       .map(([what, count]) => `${count} ${count === 1 ? what.slice(0, -1) : what}`)
       .join(', '),
-    ...Object.entries(titles).flatMap(([kind, title]) => {
-      const lines = notes.filter((note) => sectionOf(note) === kind).map(lineOf);
-      const more = lines.length - notesShownMax;
-      return lines.length > 0
-        ? [`${title}:`, ...lines.slice(0, notesShownMax), ...(more > 0 ? [`  and ${more} more`] : [])]
-        : [];
-    }),
+    ...Object.entries(titles).flatMap(([kind, title]) =>
+      section(title, notes.filter((note) => sectionOf(note) === kind).map(noteText)),
+    ),
+    ...section('Access', result?.access.map(printable) ?? []),
     ...(dataBytes > 0
       ? [
           `Keep the target available while its ${Math.ceil(dataBytes / MiB)} MiB arrive. \`shoal health\` shows the progress.`,

@@ -6,7 +6,7 @@ import { exists, omitted, type Saved } from '../../../flow/restoring.ts';
 import { snapshots, volumes } from '../../../volume/model/collections.ts';
 import type { VolumeRecord } from '../../../volume/records.ts';
 import { bucketListTable } from '../../records/export-rows.ts';
-import { findGap } from '../source/gaps.ts';
+import { findGap, parseGap } from '../source/gaps.ts';
 import { bucketKey } from '../source/saved-bucket.ts';
 import { findEntry } from '../source/source.ts';
 import { unlessOwned } from './existing.ts';
@@ -45,4 +45,12 @@ export const listAbsentBuckets = async (work: Work, draft: RestoreDraft): Promis
       found ? exists(found.id) : omitted(why),
     );
   }
+};
+
+/** A standby's test copies no bucket and no snapshot, but it must not pass for a backup that lacks one. */
+export const listUncopiedGaps = async (work: Work): Promise<void> => {
+  const why = missingNote('The backup could not take all of it.');
+  for (const gap of work.source.manifest.warnings.flatMap((text) => parseGap(text) ?? []))
+    if (gap.projectId === work.restore.subject.projectId && ['bucket', 'snapshot'].includes(gap.kind))
+      await work.item(gap.kind, gap, async () => omitted(why));
 };

@@ -1,4 +1,5 @@
 /** Makes each item of a restore once, and lists it with its outcome. An item that is listed is skipped by later attempts. */
+import { isRevivedNote } from '../../../../proto/copy-result.ts';
 import { ShoalError } from '../../../../proto/error.ts';
 import { newUuid } from '../../../../proto/ids.ts';
 import type { RestoredItem } from '../../../../proto/rest/cluster/backup-restore.ts';
@@ -31,7 +32,11 @@ export const openItemMaker = (parts: RestoreParts, restore: Restore, held: HeldJ
   const { draft, signal, save } = held;
 
   let listedAtMs = 0;
-  const list = async (item: RestoredItem, failure?: Failure): Promise<RestoredItem> => {
+  const list = async (made: RestoredItem, failure?: Failure): Promise<RestoredItem> => {
+    // No outsider reaches a sealed copy, whatever its records allow.
+    const item = restore.sealed
+      ? { ...made, notes: made.notes.filter((note) => !isRevivedNote(note)) }
+      : made;
     listedAtMs = Math.max(listedAtMs + 1, runtime.clock.wallMs());
     await items.put(id, itemKey(item), { ...item, atMs: listedAtMs, ...(failure && { failure }) });
     draft.failureCount = 0;

@@ -2,7 +2,14 @@
 
 import { ShoalError } from '../../../../proto/error.ts';
 import { newUuid } from '../../../../proto/ids.ts';
-import { asDrillCopy, findVolume, type SavedNic, type Server, volumesOf } from '../../../compute/port.ts';
+import {
+  asDrillCopy,
+  findVolume,
+  newInstanceNotes,
+  type SavedNic,
+  type Server,
+  volumesOf,
+} from '../../../compute/port.ts';
 import type { Outcome } from '../../../flow/restoring.ts';
 import { findImage } from '../../../image/copy-image.ts';
 import { restoreNic, savedPortsOf } from '../../../network/restore/restore-ports.ts';
@@ -47,9 +54,6 @@ const planRecord = async (work: Work, { notes }: Building, record: Server, name:
   const { parts, projectId } = work;
   if (record.disks?.some(({ storage }) => storage === 'local'))
     notes.push('Its local disks are replicated disks now.');
-  if (record.groupId) notes.push('It is no longer in its server group.');
-  if (record.availabilityZone) notes.push(`It is no longer bound to the zone ${record.availabilityZone}.`);
-  if (record.lock) notes.push('It is no longer locked.');
   if ((await parts.servers.list(projectId)).some((other) => other.name === name))
     notes.push('Another server of the project has the same name.');
   if (!record.image.id) return record;
@@ -76,6 +80,7 @@ export const restoreServer = (
     const volumes = await savedVolumes(work, building, item);
     const caller = { ...callerOf(work), ...(work.isAdmin && work.isHome && { userId: record.userId }) };
     notes.push(...instantNotes(work, item), ...(await parts.servers.checkCopy(caller, record)));
+    notes.push(...newInstanceNotes(choices, item.server.boot.userData));
     await checkVolumes(
       work,
       volumes.map(([, volume]) => volume),

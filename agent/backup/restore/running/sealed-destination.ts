@@ -12,7 +12,7 @@ import { openNetworkRestore } from '../../../network/restore/saved-network.ts';
 import { sealRecords, standInTables } from '../../../network/restore/seal-records.ts';
 import type { Destination, Selected } from '../engine.ts';
 import type { Entry } from '../source/source.ts';
-import { listAbsentDisks } from './absent-items.ts';
+import { listAbsentDisks, listUncopiedGaps } from './absent-items.ts';
 import { openCopy, restoreLacking } from './destination.ts';
 import { clonesAtOnce } from './limits.ts';
 import type { Work } from './parts.ts';
@@ -67,6 +67,7 @@ export const sealedProject = (workOn: (selected: Selected) => Work): Destination
         // Last, because their hosts take free addresses.
         await restoreBalancers(network);
         await listAbsentDisks(work, draft);
+        if (!isFork(work.restore)) await listUncopiedGaps(work);
       },
     };
   },

@@ -61,6 +61,14 @@ export const chooseBackup = (listing: BackupListing, choice: BackupChoice): Mani
   return manifest;
 };
 
+/** The last backup of its cluster, or of one that has replaced that. Undefined if it is itself the last. */
+export const newestAfter = ({ backups }: BackupListing, chosen: Manifest): Manifest | undefined => {
+  const [newest] = newestFirst(
+    backups.filter((each) => each.clusterId === chosen.clusterId || hasReplaced(each, chosen)),
+  );
+  return newest?.id === chosen.id ? undefined : newest;
+};
+
 /** What the report says about a backup that a restored cluster made. A drill that was not marked looks like a recovery. */
 export const originText = (manifest: Manifest, { backup, cluster }: BackupChoice): string | undefined => {
   if (isDrill(manifest)) return 'A drill made this backup, not the cloud that the drill was restored from.';

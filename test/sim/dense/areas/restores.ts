@@ -1,4 +1,7 @@
 /** The requests for restores, forks and purges. */
+
+import { resultOf } from '../../../../proto/copy-result.ts';
+import { copiedItem } from '../../../../proto/restore-result.ts';
 import { admin, isOk } from '../../whole/site.ts';
 import { cluster, identity, network, volume } from '../../whole/tenants.ts';
 import { differs } from '../compare.ts';
@@ -78,7 +81,7 @@ export const restoreProject = async (turn, backup, saved) => {
       // Names of buckets are global.
       const items = restore.items.filter(({ kind }) => kind !== 'bucket');
       const status =
-        restore.status === 'incomplete' && items.every((item) => item.status !== 'failed')
+        restore.status === 'incomplete' && resultOf(items.map(copiedItem)).isComplete
           ? 'succeeded'
           : restore.status;
       await checkCopies(
