@@ -221,7 +221,7 @@ host reboot --all
 host unlock-with-peers
 host expire node2 --in 86400
 health --wait 300
-upgrade --package shoal_0.10.1_amd64.deb --wait
+upgrade --package shoal_VERSION_amd64.deb --wait
 upgrade --undo --wait
 alert test
 admin reset-password
