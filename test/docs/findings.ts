@@ -1,6 +1,12 @@
 /** The reference of health findings, from the table of codes. */
-import { findingTable } from '../../proto/finding/codes.ts';
+
+import { type FindingCode, findingTable } from '../../proto/finding/codes.ts';
 import { reasonTable } from '../../proto/finding/reasons.ts';
+import { finding, isAdvice } from '../../proto/finding.ts';
+
+const adviceCodes = Object.keys(findingTable)
+  .filter((code) => isAdvice(finding(code as FindingCode, '')))
+  .map((code) => `\`${code}\``);
 
 const introduction = `# Health findings
 
@@ -12,10 +18,17 @@ const introduction = `# Health findings
 | Field | Content |
 |---|---|
 | \`code\` | One of the codes below. A newer release can add codes. |
-| \`reason\` | Under a code that ends in \`_PROBLEM\`: [which condition](#reasons) it is. A newer release can add reasons. |
-| \`severity\` | \`critical\` makes health red. \`warning\` needs an operator, and \`info\` ends by itself or was asked for; both make it yellow. |
-| \`subject\` | \`type\` is \`cluster\`, \`layout\`, \`host\`, \`server\` or \`project\`. The last three have an \`id\`, and a host has a \`name\`. A host's disk adds its \`directory\`, and what one host reports about a server or a network adds that \`hostId\`. |
+| \`reason\` | Under a code that covers several conditions: [which one](#reasons) it is. It may be absent, and a newer release can add reasons. |
+| \`severity\` | \`critical\` makes health red. \`warning\` needs an operator, and \`info\` ends by itself or was asked for; both make it yellow, unless the finding is advice. |
+| \`subject\` | What the finding is about, as described below |
 | \`text\`, \`nextStep\` | What is wrong, and what to do |
+
+A subject's \`type\` is \`cluster\`, \`layout\`, \`host\`, \`server\`, \`disk\` or \`project\`. All but the first two have an \`id\`, and a host also has a \`name\`.
+A \`disk\` is the replicated disk of a volume or a server. One of a host's own disks has the type \`host\`, and adds its \`directory\`.
+What one host reports about a server or a network adds that \`hostId\`.
+
+Some findings are only **advice**. Health lists them apart, under \`advice\`, and stays green:
+${adviceCodes.join(', ')}.
 
 [Failure and recovery](../operate/recovery.md) has the procedures. A finding that *rolls back* fails a host's turn in
 [an upgrade](../operate/upgrades.md) or a reboot of all hosts, if that host did not have it before its restart.

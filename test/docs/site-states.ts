@@ -39,4 +39,8 @@ export const siteStatesReference = (): string =>
       ['Event', 'Moves', 'Keeps the state'],
       Object.values<Rule>(rules).map((rule) => [rule.title, movesOf(rule), staysOf(rule)]),
     ),
+    '## When a command needs --force',
+    '`standby hand-over --cancel` starts the servers of this site again, so it needs `--force` whenever another site may be running them. That is always so in `replaced` and `following`, and in any state once the site finds that a standby was promoted. In `handed-over` it also needs `--force` if a backup target does not answer, because the site then cannot tell.',
+    'Once a site in `following` has fetched a backup of its successor, even `--force` does not cancel. Use `standby promote` there.',
+    '`standby promote` needs `--force` unless the other site has handed over, and always with `--backup`.',
   );
