@@ -3,12 +3,14 @@
 import { hostFinding } from '../../proto/finding.ts';
 import { coalesce } from '../base/coalesce.ts';
 import { defaultPortConnections } from '../cluster/settings/network-schema.ts';
+import { type Knocks, serveKnocks } from '../fabric/encryption/knocks.ts';
+import { startPortWatch } from '../fabric/encryption/port-watch.ts';
 import { serveReadiness } from '../fabric/encryption/readiness.ts';
 import type { RunningFabric } from '../fabric/fabric-parts.ts';
 import { startLanProbes } from '../fabric/lan-probes.ts';
 import { openFabric } from '../fabric/open-fabric.ts';
-import { wireguardNamespace } from '../fabric/plan/encryption.ts';
 import type { Tunnel } from '../fabric/plan/host-view.ts';
+import type { Paths } from '../fabric/plan/paths.ts';
 import { standardMtu } from '../fabric/spec/mtu.ts';
 import type { NetworkHost, TopologySource } from '../fabric/spec/topology.ts';
 import type { HostAddresses } from '../fabric/system/host-addresses.ts';
@@ -87,9 +89,25 @@ const publish = (core: Core, source: TopologySource, own: NetworkHost, wireguard
   );
 };
 
+const serveEncryptionCheck = (core: Core, wireguard?: HostWireguard, probePort?: number): Knocks => {
+  const parts = { ...core, rpc: core.peer.rpc };
+  const own = {
+    tunnel: tunnelOf(core.config),
+    port: wireguardPortOf(core),
+    spare: wireguard?.spare,
+    isRedirected: probePort !== undefined,
+    mtu: () => mtuOf(core),
+  };
+  const knocks = serveKnocks(parts, core.machine.network.openDatagrams, own);
+  core.closing('knocks', async () => knocks.stop());
+  serveReadiness(parts, core.machine.network, own);
+  return knocks;
+};
+
 const watchPaths = async (
   core: Core,
   fabric: RunningFabric,
+  wireguard: HostWireguard,
   tunnel: Tunnel,
   probePort: number | undefined,
 ): Promise<void> => {
@@ -101,7 +119,10 @@ const watchPaths = async (
     core.addHealthCheck(watch.findings);
   };
   keep(startLanProbes({ runtime, rpc, system: network, sight: fabric.sight }));
+  const knocks = serveEncryptionCheck(core, wireguard, probePort);
   if (probePort === undefined) return;
+  const paths = (): Paths => fabric.sight().paths;
+  keep(startPortWatch({ runtime, rpc, members }, { isOn: wireguard.isOn, paths }));
   await startTunnelProbes(
     {
       runtime,
@@ -109,20 +130,12 @@ const watchPaths = async (
       members,
       openDatagrams: network.openDatagrams,
       innerSocket: fabric.innerSocket,
-      paths: () => fabric.sight().paths,
+      knocks,
+      paths,
     },
     { tunnel, probePort },
   ).then(keep, (error: unknown) => runtime.log.warn('Cannot probe the tunnels', { error }));
 };
-
-const serveEncryptionCheck = (core: Core, fabric: RunningFabric | undefined): void =>
-  serveReadiness({ ...core, rpc: core.peer.rpc }, core.machine.network, {
-    address: tunnelOf(core.config).address,
-    port: wireguardPortOf(core),
-    hasDataPlane: fabric !== undefined,
-    isRunning: () => fabric?.sight().namespaces.has(wireguardNamespace) ?? false,
-    mtu: () => mtuOf(core),
-  });
 
 /** Undefined where there can be none, such as without root: servers there get user-mode networking. */
 export const openDataPlane = async (
@@ -139,7 +152,7 @@ export const openDataPlane = async (
     if (config.profile === 'lan' && providers.length > 0)
       core.addHealthCheck(() => [hostFinding('DATA_PLANE_UNAVAILABLE', problem)]);
     publish(core, source, { hostId: peer.self, tunnel: null, physicalNetworks: [], supportsVlan: false });
-    serveEncryptionCheck(core, undefined);
+    serveEncryptionCheck(core);
     return undefined;
   }
   const tunnel = tunnelOf(config);
@@ -147,8 +160,8 @@ export const openDataPlane = async (
   const probePort = tunnel.address.startsWith('127.') ? undefined : portsOf(config).bulk;
   const portConnections = config.network?.portConnections ?? defaultPortConnections;
   const interfaces = Object.fromEntries(providers.map((provider) => [provider.name, provider.interface]));
-  const wireguard = openHostWireguard(core);
-  const fabric = await openFabric(
+  const wireguard = openHostWireguard(core, tunnel.address, () => fabric.hasPlainPath());
+  const fabric: RunningFabric = await openFabric(
     { runtime, source, members, isOnRoster: peer.roster.has },
     {
       directory,
@@ -165,13 +178,12 @@ export const openDataPlane = async (
   );
   core.closing('data plane', fabric.stop);
   core.addHealthCheck(fabric.problems);
-  await watchPaths(core, fabric, tunnel, probePort);
+  await watchPaths(core, fabric, wireguard, tunnel, probePort);
   publish(
     core,
     source,
     { hostId: peer.self, tunnel, physicalNetworks: Object.keys(interfaces), ...kernel },
     wireguard,
   );
-  serveEncryptionCheck(core, fabric);
   return fabric;
 };

@@ -124,7 +124,7 @@ export const openOperatorApi = (
     http,
     checkApiAddress: apiAddress.check,
     checkAdminLimit: identity.checkAdminLimit,
-    checkOverlayEncryption: () => requireReadiness({ rpc, members }),
+    checkOverlayEncryption: () => requireReadiness({ runtime, rpc, members }),
   });
   core.addHealthCheck(() => classFindings(core.classes, Object.keys(core.config.diskClasses ?? {})));
   const quorums = (states?: HostStates): Quorum[] =>

@@ -23,6 +23,8 @@ export interface EncryptionSettings {
   /** The setting `encryptOverlay`. */
   isOn(): boolean;
   privateKeyOf(epoch: KeyEpoch): string;
+  /** Called before WireGuard is started, and after it is removed. */
+  setPortTaken?(isTaken: boolean): Promise<void>;
 }
 
 export interface FabricSettings {
@@ -52,6 +54,8 @@ export interface RunningFabric extends Fabric {
   readonly innerSocket: Pick<InnerSocket, 'send' | 'listen'>;
   /** What this host's copy of a load balancer has counted. */
   balancerStatistics(balancerId: string): Promise<CopyCounts | undefined>;
+  /** False once neither the kernel nor the stored state can have one. */
+  hasPlainPath(): boolean;
   problems(): CheckResult[];
   /** Runs the periodic audit now. Resolves with the namespaces in which it found drift, once they are repaired. */
   audit(): Promise<string[]>;

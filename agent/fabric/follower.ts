@@ -58,7 +58,14 @@ export const openFollower = (
     source,
     state,
     updated,
-  }: { readonly source: TopologySource; readonly state: FabricState; updated(): void },
+    needsHosts,
+  }: {
+    readonly source: TopologySource;
+    readonly state: FabricState;
+    updated(): void;
+    /** Also without a network. */
+    needsHosts?(): boolean;
+  },
   self: HostId,
 ): Follower => {
   const problems = new Map<string, CheckResult>();
@@ -218,7 +225,7 @@ export const openFollower = (
       pace.nextTurn();
       const due = dueNetworks();
       isAllDue = false;
-      await Promise.all([readDuties(), networkIds().size > 0 && readHosts()]);
+      await Promise.all([readDuties(), (networkIds().size > 0 || needsHosts?.()) && readHosts()]);
       await mapLimit(due, parallelReads, (id) => noting(readAction(id), reread(id)));
       if (!hasRecalled) await noting("read this host's addresses", recall());
       await releaseSourcePorts();

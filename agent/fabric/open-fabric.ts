@@ -48,7 +48,11 @@ export const openFabric = async (
   const kernel = system.openKernel(settings.directory);
   const { state, save } = await openState(runtime.log, settings.directory, system.files);
   if (!(await kernel.isBuilt())) forgetBalancers(state, self);
-  const follower = openFollower({ source, state, updated: () => replan() }, self);
+  const encryption = openHostEncryption(state, members, settings);
+  const follower = openFollower(
+    { source, state, updated: () => replan(), needsHosts: encryption.isOn },
+    self,
+  );
   const localPorts = (): LocalPort[] =>
     Object.values(state.plugs).flatMap((plug) => {
       const port = follower.boundPort(plug);
@@ -56,7 +60,6 @@ export const openFabric = async (
     });
   const services = system.openGuestServices({ localPorts, resolvers: settings.resolvers });
   const fence = openFence(runtime, state, follower.merged, system.run);
-  const encryption = openHostEncryption(state, self, settings);
   const innerSocket = system.openInnerSocket();
   const readInterfaces = (): Promise<HostInterfaces> =>
     system.readHostInterfaces(settings.providers, settings.tunnel.address);
@@ -142,8 +145,8 @@ export const openFabric = async (
       );
       if (!plan.namespaces.some(({ name }) => name === switchNamespace)) await fence.follow(undefined);
       await balancers.retain(plan.copies ?? []);
-      const namespaces = await kernel.apply(plan, failures);
-      if (!failures.has('the switch')) encryption.noteApplied();
+      const namespaces = await encryption.applying(plan, () => kernel.apply(plan, failures));
+      if (!failures.has('the switch')) encryption.noteApplied(unsaved.length === 0);
       balancers.follow(plan.copies ?? [], namespaces, failures);
       await fence.follow(namespaces.get(switchNamespace));
       await services.follow(plan, namespaces, failures);
@@ -273,12 +276,13 @@ export const openFabric = async (
     audit: () => audit(),
     sight: () => ({ ...built, interfaces }),
     innerSocket,
+    hasPlainPath: encryption.hasPlainPath,
     balancerStatistics: balancers.statistics,
     balancerMemoryBytes: balancers.memoryBytes,
     problems: () => [
       ...hostProblems(),
       ...follower.problems(),
-      ...encryption.findings({ ...built, interfaces }),
+      ...encryption.findings({ ...built, interfaces }, peers()),
       ...crowded,
       ...neighborTables.problems(),
       ...problems,

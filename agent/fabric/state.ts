@@ -23,6 +23,9 @@ export interface FabricState {
   /** By the id of their external network. */
   readonly snatPorts: Record<string, PortSpec>;
   hosts: readonly NetworkHost[];
+  /** The paths of the last plan, which a change of `encryptOverlay` may have to keep. */
+  plainPeers: readonly HostId[];
+  encryptedPeers: readonly HostId[];
   /** The networks of the load balancers for which this host answers or stands by. */
   dutyNetworkIds: readonly string[];
   /** The subnets in which it may have a source port. */
@@ -40,6 +43,8 @@ export const emptyState = (): FabricState => ({
   topologies: {},
   snatPorts: {},
   hosts: [],
+  plainPeers: [],
+  encryptedPeers: [],
   dutyNetworkIds: [],
   sourceSubnetIds: [],
   failedUdpMembers: {},

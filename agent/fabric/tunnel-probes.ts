@@ -12,6 +12,8 @@ import { checker } from '../peer/check.ts';
 import type { Rpc } from '../peer/port.ts';
 import { type PathWatch, startPathWatch } from '../runtime/path-watch.ts';
 import type { Runtime } from '../runtime/ports.ts';
+import type { Knocks } from './encryption/knocks.ts';
+import { explainSilence } from './encryption/port-watch.ts';
 import type { RunningFabric } from './fabric-parts.ts';
 import type { NetworkSystem } from './network-system.ts';
 import { innerProbePort, innerTunnelOf } from './plan/encryption.ts';
@@ -46,9 +48,10 @@ const checkArrived = checker('arrived probes', Type.Object({ small: Type.Integer
 export interface TunnelProbeParts {
   readonly runtime: Runtime;
   readonly rpc: Rpc;
-  readonly members: Pick<Members, 'get' | 'isReachable'>;
+  readonly members: Pick<Members, 'self' | 'get' | 'isReachable'>;
   readonly openDatagrams: NetworkSystem['openDatagrams'];
   readonly innerSocket: RunningFabric['innerSocket'];
+  readonly knocks?: Pick<Knocks, 'receive'>;
   paths(): Paths;
 }
 
@@ -77,11 +80,12 @@ const judge = ({ small, full }: Arrived, to: string, packetBytes: number): Check
 
 /** Throws the system's own error if `probePort` cannot be bound. */
 export const startTunnelProbes = async (
-  { runtime, rpc, members, openDatagrams, innerSocket, paths }: TunnelProbeParts,
+  { runtime, rpc, members, openDatagrams, innerSocket, knocks, paths }: TunnelProbeParts,
   { tunnel, probePort }: { readonly tunnel: Tunnel; readonly probePort: number },
 ): Promise<PathWatch> => {
   const bursts = new Map<string, Arrived>();
   const count = (bytes: Buffer): void => {
+    if (knocks?.receive(bytes)) return;
     const token = bytes.toString('hex', header.length, smallBytes);
     const arrived = bursts.get(token) ?? { small: 0, full: 0 };
     arrived[bytes.length > smallBytes ? 'full' : 'small']++;
@@ -115,11 +119,15 @@ export const startTunnelProbes = async (
       for (const bytes of [smallBytes, header.length + ethernetHeaderBytes + path.mtu])
         (inner ? innerSocket : socket).send(inner ?? path, packetOf(token, bytes));
     const answer = await rpc.request(host, method, token, { signal });
+    if (!answer) return undefined;
+    const arrived = checkArrived(answer);
+    if (path.wireguard?.port && arrived.small + arrived.full === 0)
+      return explainSilence({ runtime, rpc, members }, host, signal);
     const to = describe(path, members.get(host)?.name ?? host);
     const packetBytes = inner
       ? encryptedBytesOf(path.mtu, path.address)
       : path.mtu + tunnelOverhead(path.address);
-    return answer ? judge(checkArrived(answer), to, packetBytes) : undefined;
+    return judge(arrived, to, packetBytes);
   };
 
   const targets = (): HostId[] => [...paths().tunnels.keys()].filter(members.isReachable).sort();

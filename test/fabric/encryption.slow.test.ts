@@ -109,6 +109,15 @@ test('it is turned on pair by pair, and a host whose agent is down keeps its tra
   t.true(await stillEchoes());
 });
 
+test('the plain path and its finding outlast a restart of the agent', async (t) => {
+  await lab.stop('a');
+  await lab.start('a');
+  await lab.sync();
+  t.is(await pathOf('a', 'c'), 'plain');
+  t.is(await pathOf('a', 'b'), 'encrypted');
+  t.is(said('a'), 'It still has a plain VXLAN path to c');
+});
+
 test('a broadcast arrives once while a bridge has both tunnels', async (t) => {
   const count = await guests.b.counter('ip daddr 10.0.0.255');
   await guests.c.sh('echo | socat -u - UDP-SENDTO:10.0.0.255:9,broadcast');

@@ -1,14 +1,21 @@
 /** The decisions behind `encryptOverlay`. */
 import test from 'ava';
-import { fragmentAdvice } from '../../agent/fabric/encryption/findings.ts';
+import { fragmentAdvice, unfinishedFindings } from '../../agent/fabric/encryption/findings.ts';
 import { choosePaths } from '../../agent/fabric/plan/encryption.ts';
 import { defaultMtuOf, encryptedBytesOf, encryptedMtuOf, mtuMaxOf } from '../../agent/fabric/spec/mtu.ts';
 import { wireguardRecordOf } from './lab.ts';
 
 const on = wireguardRecordOf('a');
 const off = wireguardRecordOf('a', { isOn: false }, on);
-const choose = (isOn, own, wireguard, plainBefore = []) =>
-  choosePaths({ isOn, own, peers: new Map([['b', { wireguard }]]), plainBefore: new Set(plainBefore) });
+const changing = wireguardRecordOf('a', { hasPlainPath: true });
+const choose = (isOn, own, wireguard, plainBefore = [], more = {}) =>
+  choosePaths({
+    isOn,
+    own,
+    peers: new Map([['b', { wireguard }]]),
+    plainBefore: new Set(plainBefore),
+    ...more,
+  });
 
 test('with the setting on, no records open a plain path', (t) => {
   for (const own of [undefined, off, on])
@@ -24,6 +31,28 @@ test('a plain path lasts until both hosts have published the setting', (t) => {
   for (const own of [undefined, off, on])
     for (const peer of [undefined, off, on])
       t.is(choose(true, own, peer, ['b']).hasPlainLinks, own !== on || peer !== on);
+});
+
+test('a host that has stopped in the middle of the change keeps its path, in both directions', (t) => {
+  const down = new Set(['b']);
+  t.true(choose(true, on, changing, ['b'], { down }).hasPlainLinks);
+  t.false(choose(true, on, changing, ['b']).hasPlainLinks);
+  t.false(choose(true, on, on, ['b'], { down }).hasPlainLinks);
+  t.false(choose(true, on, changing, [], { down }).hasPlainLinks);
+  t.true(choose(false, off, off, [], { down, encryptedBefore: down }).hasWireguard);
+  t.false(choose(false, off, off, [], { encryptedBefore: down }).hasWireguard);
+});
+
+test('a record admits a plain path until the host has closed it, and not again after a restart', (t) => {
+  const after = (before) => wireguardRecordOf('a', { hasPlainPath: true }, before).hasPlainPath;
+  t.deepEqual([undefined, off, changing, on].map(after), [true, true, true, false]);
+});
+
+test('the records name a host that may send in the clear, unless it reports that itself', (t) => {
+  const isNamed = (isUp) => (wireguard) =>
+    unfinishedFindings(new Map([['b', { wireguard }]]), () => isUp).length > 0;
+  t.deepEqual([undefined, off, changing, on].map(isNamed(false)), [true, true, true, false]);
+  t.deepEqual([undefined, off, changing, on].map(isNamed(true)), [true, true, false, false]);
 });
 
 test('a rotation and a step of the clock bring a new key, and a restart does not', (t) => {

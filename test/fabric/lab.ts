@@ -66,6 +66,7 @@ export const wireguardRecordOf = (hostId, facts = {}, before = undefined) =>
     hostSecret: Buffer.from(hostId),
     isOn: true,
     isUnable: false,
+    hasPlainPath: false,
     port: 9702,
     generation: 0,
     bootedAtMs: 0,

@@ -113,6 +113,10 @@ test('a closed port blocks the setting, and is named once it is on. A connection
   await healthSays(
     'small packets reach the WireGuard port 9702/udp of host-2, but those of 1580 bytes do not',
   );
+  await firewall('udp dport 9702 drop');
+  t.regex(await set(true), /Host host-2: packets from host-1 do not reach/);
+  await healthSays('None of its packets reach the WireGuard port 9702/udp of host-2');
+  t.notRegex(await call('GET', '/cluster/v1/health'), /udp of host-1/);
   await firewall('udp dport 9702 accept');
   await healthSays('WireGuard', false);
 

@@ -69,6 +69,8 @@ export const elsewhere: Readonly<Record<string, string>> = {
   'agent/cluster/alerts/replica.ts': 'one schema over the message and the file',
   'agent/cluster/api-address/keeper.ts': 'one schema over the message',
   'agent/cluster/api-address/lan-watch.ts': 'one schema over each message',
+  'agent/fabric/encryption/knocks.ts': 'one schema over each message, and a datagram only sets a bit',
+  'agent/fabric/encryption/port-trial.ts': 'one schema over each answer',
   'agent/fabric/encryption/readiness.ts': 'one schema over the message',
   'agent/fabric/lan-probes.ts': 'one schema over the message',
   'agent/fabric/tunnel-probes.ts': 'one schema over each message, and a datagram is only counted',
@@ -83,7 +85,7 @@ export const elsewhere: Readonly<Record<string, string>> = {
   'agent/cluster/unlock/system/clevis.ts':
     "the output of jose, and JSON.parse of Tang's answer, where any error means no",
   'agent/cluster/unlock/system/luks.ts': 'the output of cryptsetup only',
-  'agent/cluster/unlock/system/open-system.ts': 'the output of ip only',
+  'agent/cluster/unlock/system/boot-network.ts': 'the output of ip and bridge only',
   'agent/cluster/upkeep.ts': 'one schema over the answer of a host',
   'agent/membership/clock/clock-watch.ts': 'own store only, and ignored if it is damaged',
   'agent/membership/clock/poll.ts': 'one schema over the answer of a host',

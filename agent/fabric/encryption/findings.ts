@@ -1,6 +1,7 @@
 /** What health says about the paths that a host has applied while `encryptOverlay` is on. Pure. */
 import { type CheckResult, clusterFinding, hostFinding } from '../../../proto/finding.ts';
 import type { HostId } from '../../../proto/ids.ts';
+import type { HostView } from '../plan/host-view.ts';
 import type { Paths } from '../plan/paths.ts';
 import { encryptedBytesOf, encryptedMtuOf } from '../spec/mtu.ts';
 
@@ -10,6 +11,20 @@ export const plainPathFindings = ([first, ...others]: readonly HostId[]): CheckR
   return first
     ? [hostFinding('OVERLAY_NOT_ENCRYPTED', `It still has a plain VXLAN path to ${first}${more}`)]
     : [];
+};
+
+/** From the hosts' records, because a host whose agent is down still sends, and reports nothing. */
+export const unfinishedFindings = (
+  peers: HostView['peers'],
+  isReachable: (hostId: HostId) => boolean,
+): CheckResult[] => {
+  const [first, ...others] = [...peers].flatMap(([hostId, { wireguard }]) =>
+    !wireguard?.isRequired || (wireguard.hasPlainPath && !isReachable(hostId)) ? hostId : [],
+  );
+  if (!first) return [];
+  const more = others.length > 0 ? ` and ${others.length} more` : '';
+  const text = `Host ${first}${more} may still send plain VXLAN, because the change is not finished there`;
+  return [clusterFinding('OVERLAY_NOT_ENCRYPTED', text, { type: 'host', id: first })];
 };
 
 /** `linkMtu` is that of the interface with the tunnel's `address`. */

@@ -28,6 +28,8 @@ const publicKeyOf = (privateKey: string): string => {
 export interface KeyFacts extends KeyEpoch, Pick<WireguardRecord, 'port' | 'isUnable'> {
   readonly hostSecret: Uint8Array;
   readonly isOn: boolean;
+  /** Also true while the host does not know yet. */
+  readonly hasPlainPath: boolean;
 }
 
 /**
@@ -43,5 +45,7 @@ export const nextRecord = (
   const { bootedAtMs } =
     before && Math.abs(before.bootedAtMs - facts.bootedAtMs) <= clockStepMsMax ? before : facts;
   const publicKey = publicKeyOf(privateKeyOf(hostSecret, { generation, bootedAtMs }));
-  return { generation, bootedAtMs, publicKey, port, isRequired: true, isUnable };
+  // While the record requires WireGuard, no plain path is opened.
+  const hasPlainPath = facts.hasPlainPath && (!before?.isRequired || before.hasPlainPath === true);
+  return { generation, bootedAtMs, publicKey, port, isRequired: true, isUnable, hasPlainPath };
 };

@@ -1,9 +1,9 @@
 /**
  * Before `encryptOverlay` is set, each host that is up shows that it can follow: it has WireGuard, its port is free, and
- * another host's packets arrive there, also those of the largest size, which come in fragments.
+ * every other host's packets arrive there, also those of the largest size, which come in fragments.
  */
 import { Type } from 'typebox';
-import { hasCode, ShoalError } from '../../../proto/error.ts';
+import { asShoalError, hasCode, isTransient, ShoalError } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import { secondMs } from '../../../proto/units.ts';
 import { coalesce } from '../../base/coalesce.ts';
@@ -11,27 +11,24 @@ import type { Members } from '../../membership/port.ts';
 import { checker } from '../../peer/check.ts';
 import type { Rpc } from '../../peer/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
-import { versionOf } from '../spec/addresses.ts';
-import { tunnelOverhead, wireguardPayloadOf } from '../spec/mtu.ts';
+import { anyAddressLike } from '../spec/addresses.ts';
 import type { openDatagrams } from '../system/datagrams.ts';
 import type { wireguardRefusal } from '../system/wireguard.ts';
+import { arrivalMs, Endpoint, fullBytesOf, type OwnWireguard, portInUse } from './knocks.ts';
+import { type Blocked, tryPorts } from './port-trial.ts';
 
 const checkMethod = 'wireguard.check';
-const knockMethod = 'wireguard.knock';
+/** As the body of that request. With any other, a host also tries its port from one sender, as agents before 0.12.0 do. */
+const machineOnly = 'machine';
+const sampleMethod = 'wireguard.knock';
 const checkTimeoutMs = 20 * secondMs;
-const knocksMax = 5;
-/** For packets that the answer has overtaken. */
-const arrivalMs = 200;
+const samplesMax = 5;
 const smallBytes = 16;
 const namedMax = 10;
 
-const checkKnock = checker(
+const checkSample = checker(
   'request for packets',
-  Type.Object({
-    address: Type.String({ pattern: '^[\\da-fA-F.:]{2,45}$' }),
-    port: Type.Integer({ minimum: 1, maximum: 65_535 }),
-    fullBytes: Type.Integer({ minimum: 0, maximum: 10_000 }),
-  }),
+  Type.Object({ ...Endpoint.properties, fullBytes: Type.Integer({ minimum: 0, maximum: 10_000 }) }),
 );
 
 export interface ReadinessParts {
@@ -40,21 +37,23 @@ export interface ReadinessParts {
   readonly members: Pick<Members, 'self' | 'list' | 'get' | 'isReachable'>;
 }
 
-export interface OwnWireguard {
-  readonly address: string;
-  readonly port: number;
-  /** A host with user-mode networking sends no VXLAN. */
-  readonly hasDataPlane: boolean;
-  isRunning(): boolean;
-  /** The setting `network.mtu`. */
-  mtu(): number;
-}
-
-const hostsUp = (members: ReadinessParts['members']): HostId[] =>
+export const hostsUp = (members: ReadinessParts['members']): HostId[] =>
   members
     .list()
     .flatMap(({ hostId }) => (hostId === members.self || members.isReachable(hostId) ? hostId : []))
     .sort();
+
+const shortened = (items: readonly string[]): string[] => [
+  ...items.slice(0, namedMax),
+  ...(items.length > namedMax ? [`and ${items.length - namedMax} more`] : []),
+];
+
+const blockedText = ({ address, port, lost }: Omit<Blocked, 'from' | 'to'>, senders: string): string =>
+  ({
+    small: `packets from ${senders} do not reach its port ${port}/udp. Open it in the firewall, for the source that "ip route get ${address}" shows on ${senders}`,
+    full: `large packets from ${senders} do not reach its port ${port}/udp. Let IP fragments pass, and check the interfaces' MTU`,
+    fromOwnPort: `packets from the WireGuard port of ${senders} do not reach its port ${port}/udp. Let that source port pass the firewall`,
+  })[lost];
 
 export const serveReadiness = (
   { runtime, rpc, members }: ReadinessParts,
@@ -64,65 +63,68 @@ export const serveReadiness = (
   },
   own: OwnWireguard,
 ): void => {
-  const { address, port } = own;
-  rpc.handle(knockMethod, async (_from, body, signal) => {
-    const to = checkKnock(body);
-    // WireGuard binds no address, so the route chooses its source. A firewall may treat that one differently.
-    const anyAddress = versionOf(address) === 4 ? '0.0.0.0' : '::';
-    const socket = await system.openDatagrams({ address: anyAddress, port: 0 }, () => {});
+  const { port, spare } = own;
+  const { address } = own.tunnel;
+  rpc.handle(sampleMethod, async (_from, body, signal) => {
+    const to = checkSample(body);
+    const socket = await system.openDatagrams({ address: anyAddressLike(address), port: 0 }, () => {});
     for (const bytes of [smallBytes, to.fullBytes]) socket.send(to, Buffer.alloc(bytes));
     await runtime.timers.sleep(arrivalMs, signal).finally(socket.close);
     return null;
   });
 
-  const portRefusal = async (): Promise<string | undefined> => {
+  const sampleRefusal = coalesce<void, string | undefined>(async () => {
     const hosts = hostsUp(members);
     const sender = hosts[(hosts.indexOf(members.self) + 1) % hosts.length] ?? members.self;
-    const fullBytes = wireguardPayloadOf(own.mtu() - tunnelOverhead(address));
+    const fullBytes = fullBytesOf(own);
     const arrived = new Set<number>();
-    const socket = await system
-      .openDatagrams(own, ({ length }) => arrived.add(length))
-      .catch((error: Error) => error);
-    if (socket instanceof Error) return `it cannot use port ${port}/udp (${socket.message})`;
+    const socket = await spare?.borrow(({ length }) => arrived.add(length)).catch((error: Error) => error);
+    if (!socket) return undefined;
+    if (socket instanceof Error) return portInUse(port, socket);
     const name = members.get(sender)?.name ?? sender;
     try {
-      for (let knocks = 0; knocks < knocksMax && !arrived.has(fullBytes); knocks++)
-        await rpc.request(sender, knockMethod, { address, port, fullBytes });
+      for (let samples = 0; samples < samplesMax && !arrived.has(fullBytes); samples++)
+        await rpc.request(sender, sampleMethod, { address, port, fullBytes });
     } catch {
       return `${name} did not help to test its port`;
     } finally {
       socket.close();
     }
     if (arrived.has(fullBytes)) return undefined;
-    return arrived.has(smallBytes)
-      ? `large packets from ${name} do not reach its port ${port}/udp. Let IP fragments pass, and check the interfaces' MTU`
-      : `packets from ${name} do not reach its port ${port}/udp. Open it in the firewall, for the source that "ip route get ${address}" shows on ${name}`;
-  };
-
-  const refusal = coalesce<void, string | undefined>(async () => {
-    if (!own.hasDataPlane) return undefined;
-    return (await system.wireguardRefusal()) ?? (own.isRunning() ? undefined : portRefusal());
+    return blockedText({ address, port, lost: arrived.has(smallBytes) ? 'full' : 'small' }, name);
   });
-  rpc.handle(checkMethod, async () => (await refusal()) ?? null);
+
+  const machineRefusal = coalesce<void, string | undefined>(system.wireguardRefusal);
+  rpc.handle(checkMethod, async (_from, body) => {
+    if (!spare) return null;
+    return (await machineRefusal()) ?? (body === machineOnly ? null : await sampleRefusal()) ?? null;
+  });
 };
 
 /** Throws CONFLICT, which names the hosts and their reasons. */
-export const requireReadiness = async ({ rpc, members }: Omit<ReadinessParts, 'runtime'>): Promise<void> => {
+export const requireReadiness = async (parts: ReadinessParts): Promise<void> => {
+  const { rpc, members } = parts;
+  const nameOf = (host: HostId): string => members.get(host)?.name ?? host;
+  const hosts = hostsUp(members);
+  const { blocked, unusable, untried, older } = await tryPorts(parts, hosts, hosts);
+  const byReceiver = Map.groupBy(blocked, ({ to }) => to);
+
+  const check = (host: HostId): Promise<unknown> =>
+    rpc
+      .request(host, checkMethod, older.size > 0 ? null : machineOnly, { timeoutMs: checkTimeoutMs })
+      .catch((error: unknown) => {
+        if (hasCode(error, 'NOT_IMPLEMENTED')) return 'it is still starting, or needs an upgrade';
+        return isTransient(error) ? 'it does not answer' : asShoalError(error).message;
+      });
   const ask = async (host: HostId): Promise<string[]> => {
-    const refusal = await rpc
-      .request(host, checkMethod, null, { timeoutMs: checkTimeoutMs })
-      .catch((error: unknown) =>
-        hasCode(error, 'NOT_IMPLEMENTED')
-          ? 'it is still starting, or needs an upgrade'
-          : 'it does not answer',
-      );
-    return refusal ? [`Host ${members.get(host)?.name ?? host}: ${refusal}`] : [];
-  };
-  const refusals = (await Promise.all(hostsUp(members).map(ask))).flat().sort();
-  const more = refusals.length > namedMax ? [`and ${refusals.length - namedMax} more`] : [];
-  if (refusals.length > 0)
-    throw new ShoalError(
-      'CONFLICT',
-      ['Cannot set encryptOverlay:', ...refusals.slice(0, namedMax), ...more].join('\n  '),
+    const refusal = untried.get(host) ?? (await check(host)) ?? unusable.get(host);
+    const byKind = Map.groupBy(byReceiver.get(host) ?? [], ({ lost }) => lost);
+    const closed = [...byKind.values()].flatMap((all) =>
+      all[0] ? blockedText(all[0], shortened(all.map(({ from }) => nameOf(from)).sort()).join(', ')) : [],
     );
+    return (refusal ? [refusal] : closed).map((why) => `Host ${nameOf(host)}: ${why}`);
+  };
+  const refusals = (await Promise.all(hosts.map(ask))).flat().sort();
+  if (refusals.length > 0)
+    throw new ShoalError('CONFLICT', ['Cannot set encryptOverlay:', ...shortened(refusals)].join('\n  '));
 };

@@ -17,6 +17,8 @@ export const wireguardNamespace = 'wireguard';
 const innerVxlanPort = 4789;
 /** Where the agent takes probes in that namespace. */
 export const innerProbePort = 4790;
+/** The first bytes of a knock at WireGuard's port, in hex. It is no message of WireGuard, and has VNI 0 as every probe. */
+export const knockHeader = '0800000100000000';
 
 /** IPv6 has room for a hash, so nobody allocates addresses. Each group has four digits, as iproute2 prints it. */
 export const innerTunnelOf = (hostId: HostId): Tunnel => {
@@ -29,20 +31,26 @@ export interface EncryptionFacts {
   readonly isOn: boolean;
   readonly own: WireguardRecord | undefined;
   readonly peers: HostView['peers'];
-  /** Those of the last plan. None after a start of the agent. */
+  /** Those of the last plan, which may be from before a start of the agent. */
   readonly plainBefore: ReadonlySet<HostId>;
+  readonly encryptedBefore?: ReadonlySet<HostId>;
+  /** The peers whose agents cannot follow a change now. */
+  readonly down?: ReadonlySet<HostId>;
 }
 
 /**
- * A pair of hosts changes its path when both have published the same wish, so one whose agent is down keeps its traffic.
+ * A pair of hosts changes its path when both have published the same wish and are up, so one whose agent is down keeps its traffic.
  * Until then a plain path is kept but never opened: neither old records nor a new host can bring one back.
  */
-export const choosePaths = ({ isOn, own, peers, plainBefore }: EncryptionFacts): Omit<Encryption, 'own'> => {
+export const choosePaths = (facts: EncryptionFacts): Omit<Encryption, 'own'> => {
+  const { isOn, own, peers, plainBefore, encryptedBefore, down } = facts;
   const isRequired = isOn || own?.isRequired === true;
   const plainPeers = new Set<HostId>();
   for (const [hostId, { wireguard }] of peers) {
-    const isAgreed = own?.isRequired && wireguard?.isRequired;
-    const isUnwanted = !isRequired && !wireguard?.isRequired;
+    const isDown = down?.has(hostId);
+    const isAgreed =
+      own?.isRequired && wireguard?.isRequired && !(isDown && wireguard.hasPlainPath !== false);
+    const isUnwanted = !isRequired && !wireguard?.isRequired && !(isDown && encryptedBefore?.has(hostId));
     if (isUnwanted || (!isAgreed && plainBefore.has(hostId))) plainPeers.add(hostId);
   }
   return {

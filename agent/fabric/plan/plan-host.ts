@@ -10,7 +10,7 @@ import { runsCopy } from './balancer.ts';
 import { type CopyPlan, planBalancers } from './balancers.ts';
 import { type BridgePort, planBridgePorts } from './bridge-ports.ts';
 import { planEdge } from './edge.ts';
-import { planWireguard } from './encryption.ts';
+import { knockHeader, planWireguard } from './encryption.ts';
 import type { Failures } from './failures.ts';
 import { gatewayOf, statelessIpsOf } from './gateway.ts';
 import { type HostView, localPortsOn, networkOf } from './host-view.ts';
@@ -37,6 +37,7 @@ export interface HostPlan {
  * VXLAN has no authentication, so it is accepted only from the roster's addresses. A guest on the LAN may forge those,
  * so it must also be for the tunnel's own address, from which every host keeps its guests.
  * A packet with VNI 0 is a probe. Once it has passed every firewall, it goes to the agent in place of the kernel.
+ * So does a knock at WireGuard's port.
  */
 const tunnelFilter = ({ tunnel, peers, probePort, encryption }: HostView): string => {
   const senders = [...encryption.plainPeers]
@@ -52,6 +53,10 @@ const tunnelFilter = ({ tunnel, peers, probePort, encryption }: HostView): strin
   ]);
   if (probePort === undefined) return filter;
   const redirect = ['type filter hook input priority 10000', `${probe} udp dport set ${probePort}`];
+  if (encryption.own && encryption.hasWireguard)
+    redirect.push(
+      `${family} daddr ${tunnel.address} udp dport ${encryption.own.port} @th,64,64 0x${knockHeader} udp dport set ${probePort}`,
+    );
   return `${filter}\n${chain('probes', redirect)}`;
 };
 

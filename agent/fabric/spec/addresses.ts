@@ -42,3 +42,6 @@ export const linkLocalOf = (macAddress: string): string => {
   const identifier = [first ^ 2, ...rest.toSpliced(2, 0, 0xff, 0xfe)];
   return ipaddr.fromByteArray([0xfe, 0x80, 0, 0, 0, 0, 0, 0, ...identifier]).toString();
 };
+
+/** To bind a socket to all addresses of that version. */
+export const anyAddressLike = (address: string): string => (versionOf(address) === 4 ? '0.0.0.0' : '::');

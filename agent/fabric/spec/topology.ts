@@ -122,6 +122,8 @@ export interface WireguardRecord extends KeyEpoch {
   readonly isRequired: boolean;
   /** The setting is on, but the machine lacks WireGuard. */
   readonly isUnable: boolean;
+  /** The setting is on, but the host has not closed its last plain path. Absent before 0.12.0. */
+  readonly hasPlainPath?: boolean;
 }
 
 /** What a host publishes about its data plane. */

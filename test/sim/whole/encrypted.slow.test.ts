@@ -3,11 +3,18 @@ import test from 'ava';
 import { hourMs, secondMs } from '../../../proto/units.ts';
 import { runSeed } from '../scenario.ts';
 import { runCloud } from './cloud.ts';
-import { checkOverlay, wireguardOf } from './laws/encrypted.ts';
+import {
+  checkClosedNamed,
+  checkOverlay,
+  checkPlainNamed,
+  hasPlainPath,
+  wireguardOf,
+} from './laws/encrypted.ts';
 import { buildSite } from './prepare.ts';
 import { admin, isOk } from './site.ts';
 import { addTenants, compute } from './tenants.ts';
 import { obstacles } from './wireguard.ts';
+import { addLocalServer } from './workload/evacuation.ts';
 import { createNetwork } from './workload/networks.ts';
 import { operatorActions, rotateKeys } from './workload/operator.ts';
 import { checkBlocked, setOverlay } from './workload/overlay.ts';
@@ -76,6 +83,64 @@ test.serial(
       await checkOverlay(cloud);
       t.true(isOk(await setOverlay(cloud, false)));
       await checkOverlay(cloud);
+    };
+    const { violation } = await runSeed({ name: 'encrypted', run: (world) => runCloud(world, direct) }, 1);
+    t.is(violation, undefined);
+  },
+);
+
+test.serial(
+  'plain paths are kept and named through restarts, and each closed direction is named',
+  async (t) => {
+    const direct = async (cloud) => {
+      const random = cloud.world.random.fork();
+      const site = await buildSite(cloud, 'a', [{}, {}, {}]);
+      Object.assign(cloud, { site, overlay: {} });
+      const [tenant] = Object.assign(cloud, await addTenants(cloud)).tenants;
+      const turn = { cloud, tenant, random: { ...random, chance: () => true } };
+      t.true(await createNetwork(turn));
+      const [a, b, idle] = site.boxes;
+      // They stay on a host whose agent is down.
+      const networks = [...tenant.networks].map(({ id }) => ({ uuid: id }));
+      await addLocalServer(cloud, a, networks);
+      await addLocalServer(cloud, b, networks);
+      const stop = (box) => Object.assign(box, { isAgentHeld: true }).killAgent();
+      const start = (box) => Object.assign(box, { isAgentHeld: false }).powerOn();
+      const restart = async (box) => {
+        box.killAgent();
+        await cloud.sleep(30 * secondMs);
+      };
+
+      stop(b);
+      await cloud.sleep(30 * secondMs);
+      t.true(isOk(await setOverlay(cloud, true)));
+      await cloud.sleep(30 * secondMs);
+      for (const box of [a, idle]) {
+        await restart(box);
+        t.true(hasPlainPath(a, b));
+        await checkPlainNamed(cloud, box);
+      }
+
+      // Now every record has the setting, and `a` has never seen that of `b`.
+      stop(a);
+      await cloud.sleep(30 * secondMs);
+      await checkPlainNamed(cloud, idle);
+      start(b);
+      await cloud.sleep(60 * secondMs);
+      t.true(hasPlainPath(b, a));
+      b.cutPower();
+      await restart(idle);
+      await checkPlainNamed(cloud, idle);
+      b.powerOn();
+      start(a);
+      await checkOverlay(cloud);
+      await site.untilGreen();
+
+      for (const to of site.boxes)
+        for (const from of site.boxes.filter((box) => box !== to)) {
+          await checkBlocked(cloud, to, 'firewall', from);
+          await checkClosedNamed(cloud, from, to);
+        }
     };
     const { violation } = await runSeed({ name: 'encrypted', run: (world) => runCloud(world, direct) }, 1);
     t.is(violation, undefined);

@@ -1,6 +1,6 @@
 /** The law Encrypted, read from the plans that the hosts' kernels have. */
 import { isDeepStrictEqual } from 'node:util';
-import { minuteMs } from '../../../../proto/units.ts';
+import { minuteMs, secondMs } from '../../../../proto/units.ts';
 import { check } from '../cloud.ts';
 
 const namespacesOf = ({ node }) => node.shared.get('kernel')?.plan?.namespaces ?? [];
@@ -17,6 +17,44 @@ export const checkNoFallback = (box) =>
     'Encrypted',
     `${box.name} has fallen back to plain VXLAN`,
   );
+
+const plainFindings = ({ findings }) => findings.filter((text) => text.includes('plain VXLAN'));
+
+/** With the setting on, health names what still sends in the clear, whichever agents are down or have restarted. */
+export const checkPlainNamed = (cloud, asked) =>
+  cloud.until(
+    'a finding about plain VXLAN',
+    async (saw) => {
+      const health = await cloud.site.health(asked);
+      saw(health?.findings);
+      return !cloud.site.boxes.some(hasPlainLink) || (health && plainFindings(health).length > 0);
+    },
+    { law: 'Encrypted', withinMs: minuteMs },
+  );
+
+/** Whether that kernel takes plain VXLAN from the other host. */
+export const hasPlainPath = (box, { address }) =>
+  new RegExp(`saddr [^\\n]*\\b${address}\\b`).test(box.node.shared.get('kernel').plan.tunnelFilter);
+
+/** Health names a direction that closes later, whether or not the two share a network, and blames no other port. */
+export const checkClosedNamed = async (cloud, from, to) => {
+  const { site } = cloud;
+  Object.assign(to, { obstacle: 'firewall', blockedSender: from });
+  const look = async (saw) => {
+    const said = (await site.health())?.findings.filter((text) => text.includes('WireGuard')) ?? [];
+    saw(said);
+    check(
+      said.every((text) => text.includes(from.name) && text.endsWith(`/udp of ${to.name}`)),
+      'Encrypted',
+      `${to.name} drops the packets of ${from.name}, and health says ${said}`,
+    );
+    return said.length > 0;
+  };
+  const withinMs = (30 + 10 * site.boxes.length) * secondMs;
+  await cloud.until(`a finding about the port of ${to.name}`, look, { law: 'Encrypted', withinMs });
+  Object.assign(to, { obstacle: undefined, blockedSender: undefined });
+  await site.untilGreen();
+};
 
 const faultOf = (box, { boxes }, isOn) => {
   const own = wireguardOf(box);
@@ -45,6 +83,8 @@ export const checkOverlay = async (cloud) => {
       const fault = namespacesOf(box).length > 0 && faultOf(box, site, isOn);
       return fault ? `${box.name} ${fault}` : [];
     });
+    const health = await site.health();
+    faults.push(...(health ? plainFindings(health) : ['no health']));
     saw([values, faults]);
     return isOn !== undefined && values.every((value) => value === isOn) && faults.length === 0 && { isOn };
   };

@@ -7,14 +7,15 @@ import { compute, must, read } from '../tenants.ts';
 import { hostOf } from './servers.ts';
 
 /** Resolves with its id once it runs on `box`. */
-export const addLocalServer = async (cloud, box) => {
-  const flavor = { id: 'local', name: 'local', ram: 128, vcpus: 1, disk: 1 };
+export const addLocalServer = async (cloud, box, networks: unknown = 'none') => {
+  const id = networks === 'none' ? 'local' : `local-${box.name}`;
+  const flavor = { id, name: id, ram: 128, vcpus: 1, disk: 1 };
   await must(cloud, 'POST', `${compute}/flavors`, { flavor });
-  await must(cloud, 'POST', `${compute}/flavors/local/os-extra_specs`, {
+  await must(cloud, 'POST', `${compute}/flavors/${id}/os-extra_specs`, {
     extra_specs: { 'shoal:root_disk': 'local' },
   });
   const { server } = await must(cloud, 'POST', `${compute}/servers`, {
-    server: { name: 'pet', imageRef: cloud.imageId, flavorRef: 'local', networks: 'none', host: box.name },
+    server: { name: 'pet', imageRef: cloud.imageId, flavorRef: id, networks, host: box.name },
   });
   const isActive = async (saw) => {
     const { status, fault } = (await read(cloud, admin, `${compute}/servers/${server.id}`)).server;

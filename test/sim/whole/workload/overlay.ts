@@ -1,6 +1,6 @@
 /** The operator turns `encryptOverlay` on and off. */
 import { check } from '../cloud.ts';
-import { checkOverlay } from '../laws/encrypted.ts';
+import { checkClosedNamed, checkOverlay } from '../laws/encrypted.ts';
 import { isOk } from '../site.ts';
 import { obstacles } from '../wireguard.ts';
 
@@ -12,10 +12,10 @@ export const setOverlay = async ({ site, overlay }, value) => {
   return answer;
 };
 
-export const checkBlocked = async (cloud, box, obstacle) => {
-  box.obstacle = obstacle;
+export const checkBlocked = async (cloud, box, obstacle, blockedSender?) => {
+  Object.assign(box, { obstacle, blockedSender });
   const { status, text } = await setOverlay(cloud, true);
-  box.obstacle = undefined;
+  Object.assign(box, { obstacle: undefined, blockedSender: undefined });
   check(
     status === 409 && text.includes(`Host ${box.name}:`) && obstacles[obstacle].test(text),
     'Encrypted',
@@ -26,10 +26,13 @@ export const checkBlocked = async (cloud, box, obstacle) => {
 /** Before the faults begin. */
 export const prepareOverlay = async (cloud, random) => {
   cloud.overlay = {};
-  await checkBlocked(cloud, random.pick(cloud.site.boxes), random.pick(Object.keys(obstacles)));
+  const to = random.pick(cloud.site.boxes);
+  const from = random.pick(cloud.site.boxes.filter((box) => box !== to));
+  await checkBlocked(cloud, to, random.pick(Object.keys(obstacles)), from);
   if (random.chance(0.3)) return;
   check(isOk(await setOverlay(cloud, true)), 'Encrypted', 'a green cluster refuses encryptOverlay');
   await checkOverlay(cloud);
+  if (random.chance(0.3)) await checkClosedNamed(cloud, from, to);
 };
 
 export const overlayActions = {
