@@ -17,6 +17,8 @@ export interface Locker {
   /** Absent if its disks are plain. */
   readonly volumes?: ReturnType<typeof newVolume>[];
   readonly obstacles?: string[];
+  /** The addresses to which only its running system has a way. */
+  readonly unreached?: string[];
   /** Where its Tang listens whenever it has power. */
   tangUrl?: string;
 }
@@ -36,7 +38,8 @@ const unseal = (sealed: string, hosts: Locker[]): string | undefined => {
 
 /** Whether its boot would open every volume, if just these hosts had power. */
 export const unlocksWith = (host: Locker, hosts: Locker[], binding = bindingOf(host)): boolean => {
-  const secret = binding?.sealed && unseal(binding.sealed, hosts);
+  const reached = hosts.filter(({ tangUrl }) => !host.unreached?.some((at) => tangUrl?.includes(`/${at}:`)));
+  const secret = binding?.sealed && unseal(binding.sealed, reached);
   return host.volumes.every(
     ({ uuid, slots }) => binding?.uuids.includes(uuid) && Object.values(slots).includes(secret),
   );
@@ -85,6 +88,7 @@ export const fakeUnlockSystem = (
     ...stepping({
       requireUsable() {},
       prepareBoot() {},
+      prepareNetwork: () => new Map(host.unreached?.map((address) => [address, 'a tunnel'])),
       startTang: (address) => (host.tangUrl = `http://${address}:9699`),
       stopTang: () => (host.tangUrl = undefined),
     }),

@@ -4,9 +4,10 @@ import { writeFileSync } from 'node:fs';
 import test from 'ava';
 import { readBinding } from '../../agent/cluster/unlock/binding.ts';
 import { turnOn } from '../../agent/cluster/unlock/own-volumes.ts';
+import { networkFiles, replayNetwork } from '../../agent/cluster/unlock/system/boot-network.ts';
 import { bootScript, systemClevis } from '../../agent/cluster/unlock/system/clevis.ts';
 import { planEarlyNetwork } from '../../agent/cluster/unlock/system/early-network.ts';
-import { initramfsFiles } from '../../agent/cluster/unlock/system/open-system.ts';
+import { initramfsFiles } from '../../agent/cluster/unlock/system/initramfs.ts';
 import { cheapLuks, formatVolume, realMachine, sh } from '../cluster/unlock/real-machine.ts';
 import { openRig } from '../cluster/unlock/rig.ts';
 import { passphrase } from '../fake/unlock.ts';
@@ -16,13 +17,35 @@ const init = `#!/bin/busybox sh
 echo "ROOT $(busybox cat /sys/block/dm-0/dm/uuid), left: [$(busybox pidof socat bash; busybox ip -o -4 address)]"
 exec busybox sleep 999`;
 
-/** A bridge on a bond. */
-const links = [
-  { ifname: 'br0', linkinfo: { info_kind: 'bridge' }, addr_info: [{ local: '192.0.2.1', prefixlen: 24 }] },
-  { ifname: 'tap0', master: 'br0', linkinfo: { info_kind: 'tun' } },
-  { ifname: 'bond0', master: 'br0', linkinfo: { info_kind: 'bond', info_data: { mode: 'active-backup' } } },
-  { ifname: 'eth0', master: 'bond0', linkinfo: {} },
-];
+const mac = '52:54:00:12:34:56';
+const made = (ifname, kind, data, fields) => ({
+  ifname,
+  address: '02:00:00:00:00:01',
+  linkinfo: { info_kind: kind, info_data: data },
+  ...fields,
+});
+const having = (local) => ({ addr_info: [{ family: 'inet', local, prefixlen: 24 }] });
+const bond = { mode: 'active-backup', primary: 'lan0', arp_interval: 1000, arp_ip_target: ['192.0.2.2'] };
+
+/** A bridge on a bond, whose card has another name at boot. A further host is on a VLAN. */
+const network = {
+  links: [
+    made('br0', 'bridge', {}, having('192.0.2.1')),
+    made('tap0', 'tun', {}, { master: 'br0' }),
+    made('bond0', 'bond', bond, { master: 'br0' }),
+    made('v7', 'vlan', { protocol: '802.1ad', id: 7 }, { link: 'br0', mtu: 1400, ...having('198.51.100.1') }),
+    { ifname: 'lan0', link_type: 'ether', address: mac, master: 'bond0' },
+  ],
+  lookups: new Map([
+    ['192.0.2.2', { source: '192.0.2.1', route: { dev: 'br0' } }],
+    ['198.51.100.2', { source: '198.51.100.1', route: { dev: 'v7' } }],
+  ]),
+  unusable: new Set(),
+  vlans: [],
+  routes: [],
+  neighbors: [],
+  forwarding: [],
+};
 
 test.serial('initramfs: two of three hosts unlock each other after a loss of power', async (t) => {
   t.timeout(1_800_000);
@@ -43,8 +66,9 @@ test.serial('initramfs: two of three hosts unlock each other after a loss of pow
   for (const { parts } of rig.hosts) await parts.system.stopTang();
 
   const { bootFolder } = a.parts;
-  for (const [name, lines] of Object.entries(planEarlyNetwork(links, [], '192.0.2.1')))
-    writeFileSync(`${bootFolder}/network-${name}`, `${lines.join('\n')}\n`);
+  const plan = planEarlyNetwork(network, '192.0.2.1');
+  t.deepEqual(await replayNetwork(plan), new Map());
+  for (const [name, text] of Object.entries(networkFiles(plan))) writeFileSync(`${bootFolder}/${name}`, text);
   writeFileSync(`${bootFolder}/tang.env`, 'LISTEN=9699,bind=192.0.2.1\n');
   for (const [path, text] of Object.entries(initramfsFiles)) writeFileSync(path, text, { mode: 0o755 });
   sh(`cd ${work}; ip address delete 192.0.2.1/24 dev lan; ip address delete 192.0.2.3/24 dev lan
@@ -58,7 +82,7 @@ test.serial('initramfs: two of three hosts unlock each other after a loss of pow
     mkinitramfs -o initrd $version`);
 
   const options = `-accel ${sh('grep -qwE "svm|vmx" /proc/cpuinfo && echo kvm || echo tcg')} -m 512 -nodefaults -display none -no-reboot
-    -serial stdio -kernel kernel -initrd initrd -device virtio-rng-pci -nic tap,ifname=lan,script=no,downscript=no,model=virtio-net-pci
+    -serial stdio -kernel kernel -initrd initrd -device virtio-rng-pci -nic tap,ifname=lan,script=no,downscript=no,model=virtio-net-pci,mac=${mac}
     -drive file=root.raw,format=raw,if=virtio -drive file=boot.raw,format=raw,if=virtio -append`;
   const kernelOptions =
     'root=/dev/mapper/root console=ttyS0 quiet panic=-1 net.ifnames=0 cryptomgr.notests mitigations=off no_timer_check';
@@ -84,6 +108,8 @@ test.serial('initramfs: two of three hosts unlock each other after a loss of pow
   let secret: string | undefined;
   for (let tries = 0; !secret && tries < 8; tries++) secret = await systemClevis.unseal(sealed);
   t.truthy(secret, 'the locked host unlocks its peer');
+  await shows(/http:\/\/192\.0\.2\.2:9699: curl/);
+  t.notRegex(screen, /shoal: (ip|no network card)/);
   await b.parts.system.startTang('192.0.2.2');
   await shows(/ROOT .*\]/s);
   t.regex(screen, /the other hosts have unlocked.*ROOT CRYPT-LUKS2-\w+-root, left: \[\]/s);

@@ -46,6 +46,8 @@ export interface Bound {
   readonly access: ReadonlyMap<Volume, string>;
   /** The volumes that the binding does not open. */
   readonly unbound: readonly Volume[];
+  /** The volumes that have no room for the slot of the next binding. */
+  readonly full: readonly Volume[];
 }
 
 /** It exists while unlocking is on. */
@@ -95,8 +97,10 @@ export const settle = async (parts: BindingParts, volumes: readonly Volume[]): P
   const current = unsealed ?? remembered.find((secret) => hash('sha256', secret) === binding?.secretHash);
   if (current && !remembered.includes(current)) await remember(parts, [current, ...remembered]);
   const access = new Map<Volume, string>();
+  const full: Volume[] = [];
   for (const volume of volumes) {
-    const { own } = await luks.slots(volume);
+    const { own, freeCount } = await luks.slots(volume);
+    if (own.length + freeCount < 2) full.push(volume);
     const match = await firstMatch(parts, volume, own, current ? [current, ...remembered] : remembered);
     if (!match) continue;
     access.set(volume, match.secret);
@@ -107,7 +111,25 @@ export const settle = async (parts: BindingParts, volumes: readonly Volume[]): P
     for (const slot of own) if (slot !== match.slot) await luks.remove(volume, slot);
   }
   const unbound = volumes.filter((volume) => !current || access.get(volume) !== current);
-  return { binding, isProved: unsealed !== undefined, access, unbound };
+  return { binding, isProved: unsealed !== undefined, access, unbound, full };
+};
+
+/** Fills as many slots as a binding and the next one need, and empties them again. `settle` removes what a power cut leaves. */
+export const proveRoom = async (parts: BindingParts, volume: Volume, passphrase: string): Promise<void> => {
+  const { luks } = parts.system;
+  const { own, freeCount } = await luks.slots(volume);
+  const refusal = `${volume.name} needs two free key slots`;
+  if (own.length + freeCount < 2) throw new ShoalError('CONFLICT', refusal);
+  const secret = toHex(parts.runtime.chance.bytes(32));
+  const added: number[] = [];
+  try {
+    while (own.length + added.length < 2)
+      added.push(await luks.add(volume, added.length > 0 ? secret : passphrase, secret));
+  } catch (cause) {
+    throw new ShoalError('CONFLICT', `${refusal} (${(cause as Error).message})`, { cause });
+  } finally {
+    for (const slot of added) await luks.remove(volume, slot);
+  }
 };
 
 /** Leaves out the volumes that neither `access` nor the passphrase opens. An error leaves one whole binding. Call `settle` next. */

@@ -1,4 +1,5 @@
 /** Binds this host's volumes, and keeps the binding in line with the roster. The caller runs one of these at a time. */
+import { isIPv4 } from 'node:net';
 import { isDeepStrictEqual } from 'node:util';
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
@@ -9,11 +10,19 @@ import type { Rpc } from '../../peer/port.ts';
 import type { Roster } from '../../peer/roster/roster.ts';
 import { parsePlace } from '../../ring/zone.ts';
 import { withHostNames } from '../wording.ts';
-import { type BindingParts, readBinding, rebind, secretsFile, settle, unbind } from './binding.ts';
-import { areEnough, candidatesOf, choosePeers, type Peer, peersMax, type Sighting } from './peers.ts';
+import { type BindingParts, proveRoom, readBinding, rebind, secretsFile, settle, unbind } from './binding.ts';
+import {
+  addressOf,
+  areEnough,
+  candidatesOf,
+  choosePeers,
+  type Peer,
+  peersMax,
+  type Sighting,
+} from './peers.ts';
 import type { Survey, UnlockSystem, Volume } from './port.ts';
 import { forgetMethod, KeyAnswer, keyMethod } from './tang-keys.ts';
-import { faultsOf, judge, type Verdict } from './verdict.ts';
+import { faultsOf, judge, unreachedOf, type Verdict } from './verdict.ts';
 
 export interface VolumeParts extends BindingParts {
   readonly system: UnlockSystem;
@@ -86,18 +95,34 @@ const release = ({ rpc, members }: VolumeParts, ids: readonly string[]): Promise
       .map((id) => rpc.request(id, forgetMethod, null, asking)),
   );
 
+/** Any host may come to ask this one's Tang, so the initramfs has a way to each. */
+const prepareNetwork = (
+  { system, members, roster, address }: VolumeParts,
+  peers: readonly Peer[],
+): Promise<ReadonlyMap<string, string>> => {
+  const others = roster
+    .list()
+    .map(({ hostId }) => members.get(hostId)?.card?.bulkAddress?.replace(/:\d+$/, '') ?? '')
+    .filter((other) => isIPv4(other) && other !== address);
+  return system.prepareNetwork(address, peers.map(addressOf), others);
+};
+
 /** One pass of the reconciler. It writes nothing while all is in line. */
 export const follow = async (parts: VolumeParts): Promise<Verdict> => {
   await parts.system.requireUsable();
   const [risks, unprepared]: [string[], string[]] = [[], []];
-  await parts.system
-    .prepareBoot(parts.address, false)
-    .catch(({ message }: Error) => unprepared.push(message));
+  const noteFailure = ({ message }: Error): Map<string, string> => {
+    unprepared.push(message);
+    return new Map();
+  };
+  await parts.system.prepareBoot(false).catch(noteFailure);
   const { volumes, obstacles } = await parts.survey();
   let bound = await settle(parts, volumes);
   const { binding: old, access, unbound } = bound;
   let seen = await lookAround(parts, old?.peers);
   const peers = choosePeers(seen);
+  // Before a new binding, and for the old one too, so that a power cut leaves a way to the peers of either.
+  const unreached = await prepareNetwork(parts, [...(old?.peers ?? []), ...peers]).catch(noteFailure);
   const isInLine = isDeepStrictEqual(peers, old?.peers) && !unbound.some((volume) => access.has(volume));
   if (!isInLine && access.size > 0) {
     await rebind(parts, volumes, access, peers).catch(({ message }: Error) =>
@@ -114,7 +139,7 @@ export const follow = async (parts: VolumeParts): Promise<Verdict> => {
       seen = await lookAround(parts, peers);
     }
   }
-  const verdict = judge(bound, seen, namer(parts));
+  const verdict = judge(bound, seen, unreached, namer(parts));
   return {
     ...verdict,
     reboot: [...unprepared, ...obstacles, ...verdict.reboot],
@@ -159,12 +184,11 @@ export const turnOn = async (parts: VolumeParts, passphrase: string): Promise<vo
   if (plain.includes(directory) || volumes.length === 0) refuse(`${directory} is not on LUKS`);
   const otherCount = candidates(parts, []).length;
   if (otherCount === 0) refuse('the cluster has no other host');
-  for (const volume of volumes) {
-    const { own, freeCount } = await system.luks.slots(volume);
-    if (own.length + freeCount < 2) refuse(`${volume.name} needs two free key slots`);
-  }
+  // This names a header that is not supported, which the passphrase would not open either.
+  for (const volume of volumes) await system.luks.slots(volume);
   await checkPassphrase(parts, volumes, passphrase);
-  await system.prepareBoot(parts.address, true);
+  for (const volume of volumes) await proveRoom(parts, volume, passphrase);
+  await system.prepareBoot(true);
   const { obstacles } = await parts.survey();
   if (obstacles.length > 0) refuse(obstacles.join('; '));
   const { binding, access } = await settle(parts, volumes);
@@ -179,6 +203,9 @@ export const turnOn = async (parts: VolumeParts, passphrase: string): Promise<vo
           ...faultsOf(seen, namer(parts)),
         ].join('; '),
       );
+    const unreached = await prepareNetwork(parts, [...(binding?.peers ?? []), ...peers]);
+    const cutOff = unreachedOf(peers, unreached, namer(parts));
+    if (cutOff.length > 0) refuse(cutOff.join('; '));
     await rebind(parts, volumes, access, peers, passphrase);
   } catch (error) {
     if (!wasOn) await turnOff(parts, passphrase);

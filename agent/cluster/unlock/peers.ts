@@ -15,6 +15,8 @@ export const Peer = Type.Object({
 });
 export type Peer = Static<typeof Peer>;
 
+export const addressOf = ({ url }: Peer): string => url.replace(/^http:\/\/|:\d+$/g, '');
+
 /** What a look at another host has found. */
 export interface Sighting {
   readonly hostId: string;

@@ -25,7 +25,7 @@ export interface TangKey {
 }
 
 export interface Luks {
-  /** The key slots that `add` has made, and the number of empty ones. */
+  /** The key slots that `add` has made, and how many more the header has room for. */
   slots(volume: Volume): Promise<{ readonly own: readonly number[]; readonly freeCount: number }>;
   /** Throws if it cannot tell. */
   opens(volume: Volume, secret: string, slot?: number): Promise<boolean>;
@@ -54,7 +54,16 @@ export interface UnlockSystem {
   /** Throws CONFLICT if a program is missing, or `bootFolder` cannot be used. */
   requireUsable(): Promise<void>;
   /** Installs what unlocks at boot, unless it is up to date. A failed rebuild of the initramfs is repeated only if `isAsked`. */
-  prepareBoot(address: string, isAsked: boolean): Promise<void>;
+  prepareBoot(isAsked: boolean): Promise<void>;
+  /**
+   * Installs the network of the initramfs, which reaches the `peers` and serves the `others`, all by their addresses. Resolves with
+   * those that it would not reach, and why. The installed one stays after an error, and if no peer would be reached.
+   */
+  prepareNetwork(
+    address: string,
+    peers: readonly string[],
+    others: readonly string[],
+  ): Promise<ReadonlyMap<string, string>>;
   /** Serves the keys in `tang/` of `bootFolder`, now and at each boot. Resolves with the URL. */
   startTang(address: string): Promise<string>;
   stopTang(): Promise<void>;

@@ -46,6 +46,14 @@ test('unlock: a refused command leaves no slot and no key', async (t) => {
   const refusals = {
     'does not open chunks': ([a]) => (a.volumes[1].slots[0] = 'another'),
     'two free key slots': ([a]) => Object.assign(a.volumes[1].slots, Array(31).fill(passphrase)),
+    'key slots \\(No space': ([{ parts }]) => {
+      const { add } = parts.system.luks;
+      parts.system.luks.add = (volume, known, secret) =>
+        Object.keys(volume.slots).length > 1
+          ? Promise.reject(new Error('No space'))
+          : add(volume, known, secret);
+    },
+    'initramfs would not reach h003': ([a, , c]) => (a.unreached = [c.parts.address]),
     'only 1 of the 2 peers': ([, b]) => (b.isOn = false),
     'no other host': (hosts) => hosts.splice(1),
     'not on LUKS': ([a]) => (a.volumes = undefined),
@@ -179,4 +187,19 @@ test('unlock: a new volume and peers that need an operator are named, and off le
   await t.throwsAsync(turnOff(a.parts, 'forgotten'));
   await turnOff(a.parts, passphrase);
   for (const { slots } of a.volumes) t.deepEqual(slots, { 0: passphrase });
+});
+
+test('unlock: peers that only the running system reaches do not count', async (t) => {
+  const [a, b, c] = (await bound(3)).hosts;
+  a.unreached = [b.parts.address];
+  t.like(await follow(a.parts), { reboot: [], risks: ['its initramfs would not reach h002: a tunnel'] });
+  c.isOn = false;
+  t.deepEqual((await follow(a.parts)).reboot, ['its initramfs would not reach h002: a tunnel']);
+  t.false(unlocksWith(a, [b]));
+});
+
+test('unlock: a volume that has no room left for its next binding is named before that is due', async (t) => {
+  const [a] = (await bound(2)).hosts;
+  for (let slot = 0; slot < 32; slot++) a.volumes[1].slots[slot] ??= passphrase;
+  t.like(await follow(a.parts), { reboot: [], risks: ['chunks has no free key slot for its next binding'] });
 });

@@ -57,8 +57,28 @@ withPrograms(
     t.true(await opens(a), 'one of three is missing');
 
     await turnOff(a.parts, passphrase);
-    t.deepEqual(await systemLuks.slots(volume), { own: [], freeCount: 30 });
+    t.deepEqual(await systemLuks.slots(volume), { own: [], freeCount: 6 });
     t.true((await systemLuks.opens(volume, passphrase)) && (await systemLuks.opens(volume, 'spare')));
     await t.throwsAsync(systemLuks.opens({ device: join(folder.path, 'gone') }, passphrase));
+  },
+);
+
+withPrograms(
+  'unlock: the free slots of a small or crowded header are those that cryptsetup fills',
+  async (t) => {
+    using folder = mkdtempDisposableSync(join(tmpdir(), 'shoal-unlock-'));
+    const volume = { name: 'data', device: join(folder.path, 'disk') };
+    const format = `truncate -s 20M $0; cryptsetup luksFormat ${cheapLuks}`;
+    const token = JSON.stringify({ type: 'other', keyslots: [], text: 'x'.repeat(10_900) });
+    for (const [script, freeCount] of [
+      [`${format} --luks2-keyslots-size 512k $0`, 1],
+      [`${format} --luks2-keyslots-size 768k $0`, 2],
+      [`${format} $0; echo "$1" | cryptsetup token import $0`, 1],
+    ]) {
+      sh(`{ ${script}; } 2>&1`, volume.device, token);
+      t.is((await systemLuks.slots(volume)).freeCount, freeCount, script);
+      for (let left = freeCount; left > 0; left--) await systemLuks.add(volume, passphrase, 'secret');
+      await t.throwsAsync(systemLuks.add(volume, passphrase, 'secret'), undefined, script);
+    }
   },
 );

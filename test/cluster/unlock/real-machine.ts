@@ -36,6 +36,7 @@ export const realMachine = (t, folder: string, port: number) => (host) => {
     survey: async () => ({ volumes: host.volumes, plain: [], obstacles: [] }),
     async requireUsable() {},
     async prepareBoot() {},
+    prepareNetwork: async () => new Map(),
     async startTang(address) {
       const words = [
         `TCP4-LISTEN:${port},bind=${address},fork,reuseaddr`,

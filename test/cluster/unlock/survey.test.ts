@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import test from 'ava';
 import { deviceName } from '../../../agent/chunk/disk/detect-class.ts';
-import { imageHasScript } from '../../../agent/cluster/unlock/system/open-system.ts';
+import { imageHasScript } from '../../../agent/cluster/unlock/system/initramfs.ts';
 import { surveyMachine, whyBootUnusable } from '../../../agent/cluster/unlock/system/survey.ts';
 import { prng } from '../../sim/prng.ts';
 
@@ -61,6 +61,7 @@ test('survey: it names what would hold the boot up, and an encrypted root needs 
   t.regex(await obstacles(installed), /timeout=0 in \/etc\/fstab,crypt needs the option nofail/);
   t.is(await obstacles(installed, { [linkOf('/')]: 'dm-1' }), '');
   t.regex(await obstacles({ 'etc/crypttab': 'crypt UUID=x /key nofail' }), /key file "none"/);
+  t.regex(await obstacles({ 'etc/crypttab': 'crypt UUID=x none nofail,header=/h' }), /detached header/);
   t.is(await obstacles({ 'etc/fstab': '' }), '/dev is not in /etc/fstab');
   t.is(await whyBootUnusable(machine(t, { 'etc/fstab': 'c /boot ext2 defaults' })), '/boot is not mounted');
 });

@@ -10,15 +10,48 @@ import type { Luks, Volume } from '../port.ts';
 const ownIterations = 1_973;
 const allSlots = Array.from({ length: 32 }, (_, slot) => slot);
 
-type Slots = Readonly<Record<number, { readonly kdf?: { readonly iterations?: number } }>>;
+/** As `luksDump` prints it, with sizes and offsets as text. */
+interface Header {
+  readonly keyslots: Readonly<
+    Record<
+      number,
+      { readonly kdf?: { readonly iterations?: number }; readonly area: Record<'offset' | 'size', string> }
+    >
+  >;
+  readonly config: Record<'json_size' | 'keyslots_size', string>;
+}
 
-const slotsOf = async ({ name, device }: Volume): Promise<Slots> => {
+const binaryHeaderBytes = 4096;
+/** What one of shoal's slots adds to the header's JSON, rounded up. */
+const slotJsonBytes = 350;
+
+const headerOf = async ({ name, device }: Volume): Promise<Header> => {
   const dump = await run(['cryptsetup', 'luksDump', '--dump-json-metadata', device]).catch((cause: Error) => {
-    throw new ShoalError('CONFLICT', `${name} has no LUKS2 header on ${device} (${cause.message})`, {
-      cause,
-    });
+    const unsupported = 'LUKS1, a detached header and --integrity are not supported';
+    const why = `${name} has no LUKS2 header on ${device} (${cause.message}). ${unsupported}`;
+    throw new ShoalError('CONFLICT', why, { cause });
   });
-  return (JSON.parse(dump) as { readonly keyslots: Slots }).keyslots;
+  return JSON.parse(dump);
+};
+
+/** A slot needs a number, a gap in the key area, and room in the JSON, which tokens share. Each may run out first. */
+const freeCountOf = (header: Header): number => {
+  const jsonBytes = Number(header.config.json_size);
+  const areas = Object.values(header.keyslots)
+    .map(({ area }) => ({ offset: Number(area.offset), size: Number(area.size) }))
+    .sort((a, b) => a.offset - b.offset);
+  const slotBytes = Math.max(...areas.map(({ size }) => size), binaryHeaderBytes);
+  let freeFrom = 2 * (binaryHeaderBytes + jsonBytes);
+  let gapCount = 0;
+  for (const { offset, size } of [
+    ...areas,
+    { offset: freeFrom + Number(header.config.keyslots_size), size: 0 },
+  ]) {
+    gapCount += Math.floor((offset - freeFrom) / slotBytes);
+    freeFrom = offset + size;
+  }
+  const jsonCount = Math.floor((jsonBytes - Buffer.byteLength(JSON.stringify(header))) / slotJsonBytes);
+  return Math.min(allSlots.length - areas.length, gapCount, jsonCount);
 };
 
 /** Status 2 is a wrong passphrase. */
@@ -33,10 +66,10 @@ const addScript = `IFS= read -r known; IFS= read -r secret
 
 export const systemLuks: Luks = {
   async slots(volume) {
-    const slots = await slotsOf(volume);
+    const header = await headerOf(volume);
     return {
-      own: allSlots.filter((slot) => slots[slot]?.kdf?.iterations === ownIterations),
-      freeCount: allSlots.filter((slot) => !slots[slot]).length,
+      own: allSlots.filter((slot) => header.keyslots[slot]?.kdf?.iterations === ownIterations),
+      freeCount: freeCountOf(header),
     };
   },
   async opens({ device }, secret, slot) {
@@ -44,7 +77,7 @@ export const systemLuks: Luks = {
     return (await run(['bash', '--norc', '-c', testScript, 'bash', ...only, device], [secret])) === 'opens\n';
   },
   async add(volume, known, secret) {
-    const slots = await slotsOf(volume);
+    const slots = (await headerOf(volume)).keyslots;
     const slot = allSlots.findLast((each) => !slots[each]);
     if (slot === undefined) throw new ShoalError('CONFLICT', `${volume.name} has no free key slot`);
     await run(['bash', '--norc', '-c', addScript, 'bash', volume.device, String(slot)], [known, secret]);

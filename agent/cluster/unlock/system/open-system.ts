@@ -1,8 +1,7 @@
 /** The real machine behind `port.ts`: its units, its initramfs and /boot. */
 import { execFile } from 'node:child_process';
-import { hash } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { readdir, stat } from 'node:fs/promises';
+import { rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { ShoalError } from '../../../../proto/error.ts';
@@ -11,28 +10,17 @@ import { writeFileAtomic } from '../../../base/atomic-file.ts';
 import { commandEnv, run } from '../../../base/command.ts';
 import { makeFolder, removePath } from '../../../base/durable-path.ts';
 import type { UnlockSystem } from '../port.ts';
+import { networkFiles, readNetwork, replayNetwork } from './boot-network.ts';
 import { bootScript, systemClevis } from './clevis.ts';
 import { planEarlyNetwork } from './early-network.ts';
+import { hookFile, initramfsFiles, installedScript, watchImages } from './initramfs.ts';
 import { systemLuks } from './luks.ts';
 import { surveyMachine, textOf, unlocksEarly, whyBootUnusable } from './survey.ts';
 
 /** `unlock.sh` and the units name these too. */
 const bootFolder = '/boot/shoal';
-const installedScript = '/etc/shoal/unlock.sh';
+const bootSecret = '/run/shoal-unlock/secret';
 const tangSettings = join(bootFolder, 'tang.env');
-const hookFile = '/etc/initramfs-tools/hooks/shoal';
-
-const stub = (script: string, command: string): string =>
-  `#!/bin/sh\n[ "$1" != prereqs ] && [ -f ${script} ] || exit 0\n${command}\n`;
-
-export const initramfsFiles = {
-  '/etc/initramfs-tools/scripts/init-premount/shoal': stub(
-    '/shoal/unlock.sh',
-    '/shoal/setsid bash /shoal/unlock.sh early &',
-  ),
-  '/etc/initramfs-tools/scripts/local-bottom/shoal': stub('/shoal/unlock.sh', 'bash /shoal/unlock.sh leave'),
-  [hookFile]: stub(installedScript, `bash ${installedScript} hook`),
-};
 
 /** Just below the agent's default ports. A machine has one Tang. */
 const tangPort = 9699;
@@ -48,56 +36,25 @@ const install = async (path: string, text: string, mode = 0o600): Promise<boolea
   return true;
 };
 
-/** Undefined if the image cannot be listed. An error would also stop the rebuild that repairs it. */
-export const imageHasScript = async (path: string): Promise<boolean | undefined> => {
-  const needed = [
-    `shoal/${hash('sha256', await textOf(bootScript))}`,
-    'init-premount/shoal',
-    'cryptsetup/askpass',
-  ];
-  return run(['lsinitramfs', path]).then(
-    (names) => needed.every((file) => names.includes(file)),
-    () => undefined,
-  );
-};
-
 export const openUnlockSystem = (isService: boolean): UnlockSystem => {
-  let listed = { image: '', hasScript: false };
+  const lackingImages = watchImages();
   let hasRebuilt = false;
+  let replayed: { readonly plan: string; readonly unreached: ReadonlyMap<string, string> } | undefined;
 
-  /** Of the newest kernel, which the boot loader starts. */
-  const initramfsHasScript = async (): Promise<boolean> => {
-    if (!existsSync(hookFile)) return false;
-    const name = (await readdir('/boot'))
-      .filter((each) => /^initrd\.img-/.test(each) && !/\.(new|bak|dpkg-bak|old-dkms)$/.test(each))
-      .sort((a, b) => a.localeCompare(b, 'en', { numeric: true }))
-      .at(-1);
-    if (!name) return false;
-    const path = join('/boot', name);
-    const image = `${name} ${(await stat(path)).mtimeMs}`;
-    if (image !== listed.image) {
-      const hasScript = await imageHasScript(path);
-      if (hasScript === undefined) return false;
-      listed = { image, hasScript };
-    }
-    return listed.hasScript;
-  };
-
-  const prepareInitramfs = async (address: string, isAsked: boolean): Promise<void> => {
+  const prepareInitramfs = async (isAsked: boolean): Promise<void> => {
     if (!existsSync('/usr/share/initramfs-tools/hooks/cryptroot'))
       throw new ShoalError(
         'CONFLICT',
         'its initramfs must come from initramfs-tools with cryptsetup-initramfs',
       );
-    const show = async (what: string) => JSON.parse(await run(['ip', '-json', '-details', what]));
-    const { up, down } = planEarlyNetwork(await show('address'), await show('route'), address);
-    await install(join(bootFolder, 'network-down'), `${down.join('\n')}\n`);
-    await install(join(bootFolder, 'network-up'), `${up.join('\n')}\n`);
     for (const [path, text] of Object.entries(initramfsFiles)) await install(path, text, 0o755);
     // The operator may have changed crypttab, of which the initramfs has a copy.
-    if (!isAsked && (hasRebuilt || (await initramfsHasScript()))) return;
+    if (!isAsked && (hasRebuilt || (await lackingImages()).length === 0)) return;
     hasRebuilt = true;
-    await promisify(execFile)('update-initramfs', ['-u'], { env: commandEnv, timeout: rebuildMsMax });
+    await promisify(execFile)('update-initramfs', ['-u', '-k', 'all'], {
+      env: commandEnv,
+      timeout: rebuildMsMax,
+    });
   };
 
   return {
@@ -106,8 +63,11 @@ export const openUnlockSystem = (isService: boolean): UnlockSystem => {
     clevis: systemClevis,
     async survey(directories) {
       const found = await surveyMachine(directories);
-      if (!isService || !(await unlocksEarly()) || (await initramfsHasScript())) return found;
-      const obstacle = 'its initramfs cannot ask the peers. Run "shoal host unlock-with-peers" there';
+      if (!isService || !(await unlocksEarly())) return found;
+      const lacking = existsSync(hookFile) ? await lackingImages() : undefined;
+      if (lacking?.length === 0) return found;
+      const which = lacking ? ` (${lacking.join(', ')})` : '';
+      const obstacle = `its initramfs cannot ask the peers${which}. Run "shoal host unlock-with-peers" there`;
       return { ...found, obstacles: [...found.obstacles, obstacle] };
     },
     async requireUsable() {
@@ -118,10 +78,26 @@ export const openUnlockSystem = (isService: boolean): UnlockSystem => {
           : await whyBootUnusable();
       if (why) throw new ShoalError('CONFLICT', why);
     },
-    async prepareBoot(address, isAsked) {
+    async prepareBoot(isAsked) {
+      // The initramfs has left it for the volumes that open before the network is up.
+      await rm(bootSecret, { force: true });
       await makeFolder(bootFolder);
       await install(installedScript, await textOf(bootScript));
-      if (await unlocksEarly()) await prepareInitramfs(address, isAsked);
+      if (await unlocksEarly()) await prepareInitramfs(isAsked);
+    },
+    async prepareNetwork(address, peers, others) {
+      if (!(await unlocksEarly())) return new Map();
+      const plan = planEarlyNetwork(await readNetwork([...peers, ...others]), address);
+      const text = JSON.stringify([plan.up, [...plan.ways]]);
+      if (text !== replayed?.plan) replayed = { plan: text, unreached: await replayNetwork(plan) };
+      const { unreached } = replayed;
+      // The images of 0.11.0 have no module for bridges, and keep the commands that were made for them.
+      const fitsImages =
+        !plan.up.some((line) => line.endsWith(' type bridge')) || (await lackingImages()).length === 0;
+      if (fitsImages && peers.some((peer) => !unreached.has(peer)))
+        for (const [name, lines] of Object.entries(networkFiles(plan)))
+          await install(join(bootFolder, name), lines);
+      return unreached;
     },
     async startTang(address) {
       const isNew = await install(tangSettings, `LISTEN=${tangPort},bind=${address}\n`);

@@ -115,6 +115,9 @@ export const surveyMachine = async (directories: readonly string[], root = '/'):
   for (const { name } of volumes)
     if (!crypttab.some((row) => row[0] === name && prompts(row)))
       obstacles.push(`${name} needs a line in /etc/crypttab with the key file "none" and no keyscript`);
+  for (const [name, , , options = ''] of crypttab)
+    if (/(^|,)header=/.test(options) && volumes.some((volume) => volume.name === name))
+      obstacles.push(`${name} has a detached header, which is not supported`);
 
   const awaited = crypttab.filter(
     (row) => prompts(row) && (has(row[3], 'initramfs') || !has(row[3], 'nofail', 'noauto', '_netdev')),
