@@ -108,6 +108,7 @@ export const exceptions = {
   },
   'scratch files and caches, which the next start checks or does not read': {
     'agent/chunk/disk/disk.ts': 1,
+    'agent/cluster/unlock/system/boot-network.ts': 2,
     'agent/compose/spare-room.ts': 1,
     'agent/compute/guest/serve-copies.ts': 1,
     'agent/disk/image/chunk-cache.ts': 2,
