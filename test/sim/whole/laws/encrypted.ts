@@ -53,7 +53,7 @@ export const checkClosedNamed = async (cloud, from, to) => {
   const withinMs = (30 + 10 * site.boxes.length) * secondMs;
   await cloud.until(`a finding about the port of ${to.name}`, look, { law: 'Encrypted', withinMs });
   Object.assign(to, { obstacle: undefined, blockedSender: undefined });
-  await site.untilGreen();
+  await cloud.until('the end of that finding', async (saw) => !(await look(saw)), { law: 'Encrypted' });
 };
 
 const faultOf = (box, { boxes }, isOn) => {
