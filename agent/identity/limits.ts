@@ -62,6 +62,8 @@ export const mappedMax = 1000;
 export const mappingPatternStepsMax = 2000;
 /** Protocols of one identity provider, which are all in its record. */
 export const protocolsMax = 16;
+/** Disabled users that a provider remembers across a change of its issuer. They are in its record too. */
+export const shutOutMax = 1000;
 /** Keystone's column. A mapping creates no project with a longer name. */
 export const projectNameCharsMax = 64;
 /** For each answer of an identity provider. */

@@ -168,6 +168,14 @@ export interface ProtocolRow {
   readonly mappingId: string;
 }
 
+/** A user that was disabled when its provider got another issuer or client. */
+export interface ShutOut {
+  readonly id: string;
+  readonly issuer: string;
+  readonly name: string;
+  readonly email?: string;
+}
+
 /** An identity provider. */
 export interface ProviderRow {
   readonly id: string;
@@ -181,6 +189,7 @@ export interface ProviderRow {
   readonly protocols: readonly ProtocolRow[];
   /** Without them nobody can log in. */
   readonly oidc?: OidcSettings;
+  readonly shutOut?: readonly ShutOut[];
 }
 
 export interface MappingRow {

@@ -1,4 +1,5 @@
 /** An OpenID Connect source is a domain, an identity provider, a mapping and the protocol `openid`, all of one name. */
+import { isDeepStrictEqual } from 'node:util';
 import type { Command } from 'commander';
 import { hasCode, ShoalError } from '../../proto/error.ts';
 import { callbackPath, federationIdPattern, type MappingRule } from '../../proto/rest/identity/federation.ts';
@@ -6,8 +7,10 @@ import { onlyCertificates } from '../../proto/secret.ts';
 import { decodeText } from '../../proto/text-file.ts';
 import type { Client } from '../client.ts';
 import { readUserFile } from '../cloud/config-files.ts';
+import { confirm, mustAsk } from '../confirm.ts';
 import type { LoginSourceKind } from '../login-source/kind.ts';
-import { findGrants, giveGrant, mustSendGroups } from '../login-source/oidc-grants.ts';
+import { describeChanges } from '../login-source/oidc-changes.ts';
+import { applyGrants, findGrants, mustSendGroups, planGrants } from '../login-source/oidc-grants.ts';
 import { tryLogin, untried } from '../login-source/oidc-trial.ts';
 import { printOne, say } from '../output.ts';
 import { readPassword } from '../user-file.ts';
@@ -25,6 +28,7 @@ interface Options {
   readonly label?: string;
   readonly membershipHours?: string;
   readonly testLogin: boolean;
+  readonly yes?: true;
 }
 
 const providerPath = '/OS-FEDERATION/identity_providers/:providerId';
@@ -96,6 +100,15 @@ const rulesAfter = async ({ identity }: Client, providerId: string, groupsClaim:
   return kept ? kept.mapping.rules : rulesFor(groupsClaim ?? 'groups', 'any');
 };
 
+/** Whether logins will take their groups from another claim or scope. */
+const changesGroups = async (api: Client, present: Provider, { scope, groupsClaim }: Options) => {
+  if (!present) return false;
+  if (scope !== undefined && scope !== present.oidc?.scope) return true;
+  if (groupsClaim === undefined) return false;
+  const rules = await rulesAfter(api, present.id, undefined);
+  return !isDeepStrictEqual(rules, rulesFor(groupsClaim, present.domain_id));
+};
+
 /** Creates the provider with its domain, or changes it. */
 const saveProvider = async (
   { identity }: Client,
@@ -140,15 +153,28 @@ const add = async (api: Client, name: string, options: Options) => {
   const fields = await fieldsOf(present, options);
   const tried = await rulesAfter(api, name, groupsClaim);
   if (grants.length > 0) mustSendGroups(options.issuer, tried);
+  const source = { provider_id: name, oidc: fields.oidc, rules: tried };
+  const plan = await planGrants(api, grants, groups);
+  const regroups = await changesGroups(api, present, options);
+  const changes =
+    domain_id === undefined
+      ? []
+      : await describeChanges(api, { present, domainId: domain_id, source, grants: plan, regroups });
+  for (const line of changes) say(line);
+  for (const { group, title } of plan.unnamed)
+    say(`Group ${group} keeps ${title}, which no --grant names. "shoal role remove" takes a role away`);
+  if (
+    present &&
+    options.membershipHours !== undefined &&
+    fields.authorization_ttl !== present.authorization_ttl
+  )
+    say("--membership-hours counts from each user's next login. Until then groups last as long as before");
+  if (changes.length > 0 && mustAsk(options)) await confirm('Save the source?', 'changed');
   const caveat = options.testLogin
-    ? await tryLogin(
-        identity,
-        { provider_id: name, oidc: fields.oidc, rules: tried },
-        {
-          granted: grants.map(({ group }) => group),
-          needsGroups: groupsClaim !== undefined || grants.length + groups.length > 0,
-        },
-      )
+    ? await tryLogin(identity, source, {
+        granted: grants.map(({ group }) => group),
+        needsGroups: groupsClaim !== undefined || grants.length + groups.length > 0,
+      })
     : untried;
 
   const { identity_provider: provider } = await saveProvider(api, name, present, fields);
@@ -158,7 +184,7 @@ const add = async (api: Client, name: string, options: Options) => {
   if (!created && options.groupsClaim !== undefined) await identity.call(`PATCH ${mappingPath}`, mapping);
   const protocol = { providerId: name, protocolId, body: { protocol: { mapping_id: name } } };
   await identity.call(`PUT ${providerPath}/protocols/:protocolId`, protocol).catch(unless('CONFLICT'));
-  for (const each of grants) await giveGrant(api, provider.domain_id, each);
+  await applyGrants(api, provider.domain_id, plan);
   return { ...provider, caveat };
 };
 
@@ -177,11 +203,16 @@ export const oidcSource: LoginSourceKind = {
       .option('--ca-file <file>', "the provider's certificate authority, if the hosts do not trust it")
       .option('--scope <scopes>', 'scopes to ask for (default: "openid profile email")')
       .option('--groups-claim <claim>', 'the claim that names groups (default: groups); replaces the mapping')
-      .option('--grant <group=role@project>', "give a provider's group a role (repeatable)", collect)
+      .option(
+        '--grant <group=role@project>',
+        "give a provider's group a role, in place of its others on that project (repeatable)",
+        collect,
+      )
       .option('--membership-hours <hours>', 'how long groups last without a new login (default: 168)')
       .option('--dashboard <url>', "trust this Horizon's /auth/websso/ with tokens (repeatable)", collect)
       .option('--label <text>', "the provider's name on the panel's button")
       .option('--no-test-login', 'save the source without trying the redirect URI, or a login in a terminal')
+      .option('--yes', 'do not ask before people gain or lose access')
       .action(async (given: string | undefined, options: Options, command: Command) => {
         const { client, format } = settingsOf(command);
         const name = given ?? 'sso';

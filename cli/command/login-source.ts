@@ -1,6 +1,8 @@
 /** shoal login-source add|list|remove. */
 import type { Command } from 'commander';
 import type { Client } from '../client.ts';
+import { confirm, mustAsk } from '../confirm.ts';
+import { usersWho } from '../login-source/access-text.ts';
 import type { LoginSourceKind } from '../login-source/kind.ts';
 import { printList, say } from '../output.ts';
 import { findByNameOrId } from '../resource/find.ts';
@@ -39,11 +41,17 @@ export const loginSourceCommands = (program: Command): void => {
     ]);
   });
 
-  online(noun.command('remove <name>').description('remove a source; its users lose their access')).action(
-    async (name: string, _, command: Command) => {
+  online(noun.command('remove <name>').description('remove a source; its users lose their access'))
+    .option('--yes', 'do not ask')
+    .action(async (name: string, options: { readonly yes?: true }, command: Command) => {
       const api = await settingsOf(command).client();
       const { kind, source } = findByNameOrId('login source', await listAll(api), name);
+      const [domain] = await api.identity.list('GET /domains', { query: { name: source.domain } });
+      const query = { domain_id: domain?.id, enabled: true };
+      const users = domain ? await api.identity.list('GET /users', { query }) : [];
+      const lines = usersWho('lose', 'all access, unless local', users.map((user) => user.name).sort());
+      for (const line of lines) say(line);
+      if (lines.length > 0 && mustAsk(options)) await confirm('Remove the source?', 'changed');
       say(await kind.remove(api, source));
-    },
-  );
+    });
 };

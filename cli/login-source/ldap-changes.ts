@@ -1,24 +1,22 @@
-/** Shows who loses or regains access when a directory's options are saved, and asks. */
+/** Shows who loses or gains access when a directory's options are saved, and asks. */
 import { ShoalError } from '../../proto/error.ts';
 import type { LdapTest } from '../../proto/rest/identity/ldap-test.ts';
 import { confirm, mustAsk } from '../confirm.ts';
 import { say } from '../output.ts';
+import { listed, usersWho } from './access-text.ts';
 
 export type Loss = NonNullable<LdapTest['changes']>['losing'][number];
 
-/** A screen's worth. */
-const namesShownMax = 200;
-
-const listed = (names: readonly string[]): string =>
-  `${names.slice(0, namesShownMax).join(', ')}${names.length > namesShownMax ? `, and ${names.length - namesShownMax} more` : ''}`;
-
-const describe = (losing: readonly Loss[]): string[] => {
-  const whatOf = ({ groups }: Loss): string[] =>
-    groups?.map((group) => `the roles of group ${group}`) ?? ['all access'];
-  const pairs = losing.flatMap((loss) => whatOf(loss).map((what) => ({ what, name: loss.name })));
-  return [...Map.groupBy(pairs, ({ what }) => what)].map(
-    ([what, users]) =>
-      `${users.length === 1 ? '1 user loses' : `${users.length} users lose`} ${what}: ${listed(users.map(({ name }) => name))}`,
+const describe = (verb: 'gain' | 'lose', users: readonly Omit<Loss, 'id'>[] = []): string[] => {
+  const pairs = users.flatMap(({ name, groups }) =>
+    (groups?.map((group) => `the roles of group ${group}`) ?? ['all access']).map((what) => ({ what, name })),
+  );
+  return [...Map.groupBy(pairs, ({ what }) => what)].flatMap(([what, alike]) =>
+    usersWho(
+      verb,
+      what,
+      alike.map(({ name }) => name),
+    ),
   );
 };
 
@@ -28,7 +26,7 @@ export const agreeToChanges = async (
   options: { readonly yes?: true },
 ): Promise<void> => {
   const texts = [...found].map(([url, { changes }]) => {
-    const lines = describe(changes?.losing ?? []);
+    const lines = [...describe('lose', changes?.losing), ...describe('gain', changes?.gaining)];
     if (changes?.returning.length)
       lines.push(`These were locked or deleted, and get their access back: ${listed(changes.returning)}`);
     return { url, text: lines.join('\n') };

@@ -67,7 +67,7 @@ export const withLdapOptions = (command: Command): Command =>
     .option('--option <key=value>', 'any ldap option, in place of that of the preset (repeatable)', pairs)
     .option('--test-user <name>', 'the user to look up (default: the first one)')
     .option('--test-password-file <file>', "also try this user's password")
-    .option('--yes', 'do not ask before people lose their access or get it back');
+    .option('--yes', 'do not ask before people gain or lose access');
 
 const readAuthority = (file: string): string => {
   let text: string;

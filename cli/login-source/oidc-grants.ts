@@ -4,10 +4,23 @@ import type { MappingRule } from '../../proto/rest/identity/federation.ts';
 import type { Client } from '../client.ts';
 import { findByNameOrId } from '../resource/find.ts';
 
-export interface GroupGrant {
+interface GroupGrant {
   readonly group: string;
   readonly roleId: string;
+  /** Empty for a role that is not on one project. */
   readonly projectId: string;
+  /** "reader on lab" */
+  readonly title: string;
+}
+
+type HeldGrant = GroupGrant & { readonly groupId: string };
+
+export interface GrantPlan {
+  readonly held: readonly HeldGrant[];
+  readonly given: readonly (GroupGrant & { readonly groupId: string | undefined })[];
+  readonly taken: readonly HeldGrant[];
+  /** They stay, although no `--grant` names them. */
+  readonly unnamed: readonly HeldGrant[];
 }
 
 const groupCharsMax = 64;
@@ -52,6 +65,7 @@ export const findGrants = async (
       );
     grants.push({
       group,
+      title: `${role} on ${project}`,
       roleId: findByNameOrId('role', await identity.list('GET /roles'), role).id,
       projectId: findByNameOrId('project', await identity.list('GET /projects'), project).id,
     });
@@ -59,16 +73,58 @@ export const findGrants = async (
   return grants;
 };
 
-export const giveGrant = async (
+/**
+ * `--grant` states all roles of a group on a project, so others there are taken. Roles elsewhere stay, because an admin
+ * may have given them in another way.
+ */
+export const planGrants = async (
+  { identity }: Client,
+  wanted: readonly GroupGrant[],
+  groups: readonly { readonly id: string; readonly name: string }[],
+): Promise<GrantPlan> => {
+  const held: HeldGrant[] = [];
+  for (const { id: groupId, name: group } of groups) {
+    const query = { 'group.id': groupId, include_names: true };
+    for (const { role, scope } of await identity.list('GET /role_assignments', { query })) {
+      const isInherited = scope['OS-INHERIT:inherited_to'] !== undefined;
+      const place = scope.project?.name ?? (scope.domain ? `domain ${scope.domain.name}` : 'the system');
+      const title = `${role.name} on ${isInherited ? 'the projects below ' : ''}${place}`;
+      held.push({
+        group,
+        groupId,
+        title,
+        roleId: role.id,
+        projectId: (!isInherited && scope.project?.id) || '',
+      });
+    }
+  }
+  const isBeside = (a: GroupGrant) => (b: GroupGrant) => a.group === b.group && a.projectId === b.projectId;
+  const isIn = (list: readonly GroupGrant[], grant: GroupGrant): boolean =>
+    list.filter(isBeside(grant)).some(({ roleId }) => roleId === grant.roleId);
+  return {
+    held,
+    given: wanted
+      .filter((grant) => !isIn(held, grant))
+      .map((grant) => ({ ...grant, groupId: groups.find(({ name }) => name === grant.group)?.id })),
+    taken: held.filter((grant) => wanted.some(isBeside(grant)) && !isIn(wanted, grant)),
+    unnamed: held.filter((grant) => !wanted.some(isBeside(grant))),
+  };
+};
+
+const grantPath = '/projects/:projectId/groups/:groupId/roles/:roleId';
+
+/** Gives first, so that nobody is without a role in between. */
+export const applyGrants = async (
   { identity }: Client,
   domain_id: string,
-  { group: name, ...given }: GroupGrant,
+  plan: GrantPlan,
 ): Promise<void> => {
-  const [found] = await identity.list('GET /groups', { query: { domain_id, name } });
-  const group =
-    found ?? (await identity.call('POST /groups', { body: { group: { name, domain_id } } })).group;
-  await identity.call('PUT /projects/:projectId/groups/:groupId/roles/:roleId', {
-    ...given,
-    groupId: group.id,
-  });
+  for (const { group: name, roleId, projectId } of plan.given) {
+    const [found] = await identity.list('GET /groups', { query: { domain_id, name } });
+    const group =
+      found ?? (await identity.call('POST /groups', { body: { group: { name, domain_id } } })).group;
+    await identity.call(`PUT ${grantPath}`, { projectId, groupId: group.id, roleId });
+  }
+  for (const { groupId, roleId, projectId } of plan.taken)
+    await identity.call(`DELETE ${grantPath}`, { projectId, groupId, roleId });
 };

@@ -8,6 +8,7 @@ import type { Formats } from '../../membership/formats.ts';
 import type { IdentityContext } from '../context.ts';
 import { everywhere } from '../directory.ts';
 import { badRequest, conflict, notFound } from '../error.ts';
+import { isSuccession, prepareSuccession } from '../federation/succession.ts';
 import { protocolsMax } from '../limits.ts';
 import type { ProtocolRow, ProviderRow } from '../records.ts';
 import { type Filters, listed, matches } from './list-dialect.ts';
@@ -92,6 +93,9 @@ export const serveIdentityProvider = (
   const noteLeavers = ({ id, domainId }: ProviderRow): Promise<void> =>
     departures.noteUsers(domainId, ({ federated, source }) => federated !== undefined && source?.id === id);
 
+  const succession = async (before: Parameters<typeof isSuccession>[0], next: OidcSettings | undefined) =>
+    next && isSuccession(before, next) ? { shutOut: await prepareSuccession(directory, before, next) } : {};
+
   /** Without an id, the provider gets a domain of its own, as in Keystone. */
   const domainFor = async (providerId: string, asked: string | null | undefined): Promise<string> => {
     if (asked != null) {
@@ -121,7 +125,8 @@ export const serveIdentityProvider = (
     const blank = { enabled: false, description: null, remoteIds: [], authorizationMinutes: null };
     const draft = withFields({ ...blank, id, domainId: '', protocols: [] }, asked);
     if (asked.oidc) await links.trying(asked.oidc, (party) => party.check(request.origin + callbackPath(id)));
-    const row = { ...draft, domainId: await domainFor(id, asked.domain_id) };
+    const domainId = await domainFor(id, asked.domain_id);
+    const row = { ...draft, domainId, ...(await succession({ id, domainId }, asked.oidc)) };
     await request.journaled('identity_provider.create', id, async () => {
       if (!(await directory.changing('provider', id, () => providers.create(row)))) throw taken;
     });
@@ -140,9 +145,12 @@ export const serveIdentityProvider = (
         throw badRequest("The provider was not saved. Give the client's secret again.");
       await links.trying(asked.oidc, (party) => party.check(request.origin + callbackPath(id)));
     }
+    const noted = await succession(before, withFields(before, asked).oidc);
     if (asked.enabled === false || (asked.oidc !== undefined && asked.oidc?.issuer !== before.oidc?.issuer))
       await noteLeavers(before);
-    const row = await change(request, 'identity_provider.update', (present) => withFields(present, asked));
+    const row = await change(request, 'identity_provider.update', (present) =>
+      withFields({ ...present, ...noted }, asked),
+    );
     return { body: { identity_provider: show(request.origin, row) } };
   });
   http.serve(routes.remove, async (request) => {

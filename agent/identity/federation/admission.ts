@@ -22,6 +22,7 @@ import { recentSource } from '../source.ts';
 import { applyRules, type Claims, type Mapped, withheldClaim } from './mapping.ts';
 import { type RenewalParts, renewHoldings } from './renew-holdings.ts';
 import { createUser, findUser, updateUser, type Visitor } from './shadow-user.ts';
+import { isShutOut } from './succession.ts';
 
 /** Throws NOT_AUTHENTICATED, and NOT_FOUND if the mapping was deleted. */
 export type Admit = (
@@ -43,6 +44,8 @@ export const noRuleApplies = (mappingId: string, claims: Claims): Error => {
   const names = cleanMessage(Object.keys(claims).sort().join(', '), []);
   return unauthorized(`Cannot log in: no rule of the mapping ${mappingId} applies. Claims sent: ${names}`);
 };
+
+const disabled = (): Error => unauthorized('Cannot log in: the user or its domain is disabled.');
 
 export const openAdmission = (clock: Clock, parts: RenewalParts): Admit => {
   const { directory } = parts;
@@ -111,8 +114,7 @@ export const openAdmission = (clock: Clock, parts: RenewalParts): Admit => {
       findUser(directory, visitor),
     ]);
     if (!mapping) throw notFound('mapping', mappingId);
-    if (!domain?.enabled || known?.enabled === false)
-      throw unauthorized('Cannot log in: the user or its domain is disabled.');
+    if (!domain?.enabled || known?.enabled === false) throw disabled();
     mustBeWhole(mapping.rules, claims);
     const untilMs =
       clock.wallMs() + (provider.authorizationMinutes || authorizationMinutesDefault) * minuteMs;
@@ -124,6 +126,7 @@ export const openAdmission = (clock: Clock, parts: RenewalParts): Admit => {
       if (known) await renew(known, { grants: [], groupIds: [] });
       throw noRuleApplies(mappingId, claims);
     }
+    if (!known && (await isShutOut(directory, visitor, mapped))) throw disabled();
     const user = await (known
       ? updateUser(directory, visitor, mapped, known)
       : createUser(directory, visitor, mapped, clock.wallMs()));

@@ -20,15 +20,17 @@ export interface Visitor {
 const nameCharsMax = 240;
 
 /** The second is for a user whose name is taken, because a creation that loses a name may block its id for good. */
-const idsOf = ({ provider, subject }: Visitor): string[] =>
+export const idsOf = ({ provider, subject }: Visitor, issuer = provider.oidc.issuer): string[] =>
   [0, 1].map((choice) =>
     createHash('sha256')
-      .update(JSON.stringify([provider.id, provider.domainId, provider.oidc.issuer, subject, choice]))
+      .update(JSON.stringify([provider.id, provider.domainId, issuer, subject, choice]))
       .digest('hex')
       .slice(0, 32),
   );
 
-const nameOf = ({ subject }: Visitor, mapped: Mapped): string =>
+export const suffixOf = (id: string): string => `-${id.slice(0, 8)}`;
+
+export const nameOf = ({ subject }: Visitor, mapped: Mapped): string =>
   (mapped.name?.trim() || subject)
     .slice(0, nameCharsMax)
     .toWellFormed()
@@ -36,6 +38,20 @@ const nameOf = ({ subject }: Visitor, mapped: Mapped): string =>
 
 const unlessTaken = (error: unknown): undefined => {
   if (!hasCode(error, 'CONFLICT')) throw error;
+};
+
+/** A user that the same provider had with another issuer. */
+export const isPredecessor = ({ source, federated }: UserRow, { provider }: Visitor): boolean =>
+  source?.id === provider.id && federated !== undefined && federated.issuer !== provider.oidc.issuer;
+
+/** A predecessor gives its name up, or an admin who disables that name would miss the user who can log in. */
+const obtainName = async (directory: Directory, visitor: Visitor, name: string): Promise<boolean> => {
+  const holder = await directory.users.find(visitor.provider.domainId, name);
+  if (!holder || !isPredecessor(holder, visitor)) return !holder;
+  const { id, domainId } = holder;
+  const renamed = (row: UserRow): UserRow => ({ ...row, name: name + suffixOf(id) });
+  const changing = directory.changing('user', id, () => directory.users.change(domainId, id, renamed));
+  return (await changing.catch(unlessTaken)) !== undefined;
 };
 
 export const findUser = async (directory: Directory, visitor: Visitor): Promise<UserRow | undefined> =>
@@ -52,10 +68,11 @@ export const createUser = async (
 ): Promise<UserRow> => {
   const { provider, protocolId } = visitor;
   const name = nameOf(visitor, mapped);
+  await obtainName(directory, visitor, name);
   for (const [choice, id] of idsOf(visitor).entries()) {
     const row: UserRow = {
       id,
-      name: choice === 0 ? name : `${name}-${id.slice(0, 8)}`,
+      name: choice === 0 ? name : name + suffixOf(id),
       domainId: provider.domainId,
       enabled: true,
       defaultProjectId: null,
@@ -84,7 +101,7 @@ export const updateUser = async (
   const { id, domainId } = user;
   // A token with few claims renames nobody.
   const wanted = mapped.name === undefined ? user.name : nameOf(visitor, mapped);
-  const name = wanted === user.name || (await directory.users.find(domainId, wanted)) ? user.name : wanted;
+  const name = wanted !== user.name && (await obtainName(directory, visitor, wanted)) ? wanted : user.name;
   const { email = user.extra.email } = mapped;
   const { provider, protocolId } = visitor;
   if (name === user.name && email === user.extra.email && protocolId === user.federated?.protocol)

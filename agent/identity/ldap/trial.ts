@@ -50,12 +50,22 @@ const changesOf = async (
     readsMax,
     lossOf,
   );
+  const known = new Map(rows.map((row) => [row.id, row]));
+  const gains = await mapLimit(snapshot.users, readsMax, async (user) => {
+    const row = known.get(user.id);
+    const wanted = user.groupIds.filter((id) => groupNames.has(id));
+    if (!user.enabled || row?.disabledHere || (row?.enabled && isUserCurrent(row, user))) return [];
+    const held = row?.enabled ? (await directory.grants.of({ kind: 'user', id: row.id })).groupIds : [];
+    const groups = wanted.flatMap((id) => (held.includes(id) ? [] : (groupNames.get(id) ?? [])));
+    return groups.length > 0 ? [{ name: user.name, groups }] : [];
+  });
   const returning = [...rows, ...records.tombstones].flatMap((row) => {
     const user = answered.get(row.id);
     return user?.enabled && hasEnded(row, user) ? user : [];
   });
   return {
     losing: losses.flat().sort((a, b) => a.name.localeCompare(b.name)),
+    gaining: gains.flat().sort((a, b) => a.name.localeCompare(b.name)),
     returning: returning.map(({ name }) => name).sort(),
     disabled_here: rows.filter((row) => row.disabledHere && answered.get(row.id)?.enabled).length,
   };

@@ -3,7 +3,7 @@
 import { type Static, type TProperties, type TSchema, Type } from 'typebox';
 import { certificates } from '../../secret.ts';
 import { KiB } from '../../units.ts';
-import { Nullable } from '../answer.ts';
+import { Nullable, Str } from '../answer.ts';
 import { route } from '../route.ts';
 import { Token } from './auth.ts';
 import { Domain, Project } from './resource.ts';
@@ -157,7 +157,15 @@ const Port = Type.Integer({ minimum: 1024, maximum: 65_535 });
 /** `response` is the query of the provider's answer. */
 const Answered = Exact({ attempt: Attempt, response: Type.String() });
 
-/** shoal's own. Without `answer` it begins a login in a browser, and with it says who has arrived. */
+/** The names of the users that another issuer replaces, that it brings back, and that stay out. */
+const OidcChanges = Type.Object({
+  losing: Type.Array(Str),
+  returning: Type.Array(Str),
+  disabled: Type.Array(Str),
+});
+export type OidcChanges = Static<typeof OidcChanges>;
+
+/** shoal's own. With `port` it begins a login in a browser, and with `answer` says who has arrived. With neither it has `changes`. */
 const testProvider = send(
   'testIdentityProvider',
   'POST',
@@ -166,10 +174,11 @@ const testProvider = send(
     provider_id: Text,
     oidc: OidcSettings,
     rules: mappingFields.rules,
-    port: Port,
+    port: Type.Optional(Port),
     answer: Type.Optional(Answered),
   }),
   Type.Object({
+    changes: Type.Optional(OidcChanges),
     begun: Type.Optional(Begun),
     /** In place of `begun`: what to change, if the provider refuses the redirect URI. */
     redirect_refusal: Type.Optional(Type.String()),
@@ -204,7 +213,7 @@ export const federationRoutes = {
       providerFields,
       IdentityProvider,
     ),
-    test: testProvider,
+    test: { ...testProvider, query: { domain_id: Str } },
   },
   protocol: {
     list: list('listProtocols', protocols, ListOf('protocols', Protocol)),

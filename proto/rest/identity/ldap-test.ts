@@ -21,6 +21,8 @@ const Changes = Type.Object({
   losing: Type.Array(
     Type.Object({ id: Type.String(), name: Type.String(), groups: Type.Optional(Type.Array(Type.String())) }),
   ),
+  /** They get the roles of these groups. */
+  gaining: Type.Optional(Type.Array(Type.Object({ name: Type.String(), groups: Type.Array(Type.String()) }))),
   /** They were locked or deleted in the directory, and this server has their entries from before that. */
   returning: Type.Array(Type.String()),
   /** How many of `enabled_users` an admin has disabled. */

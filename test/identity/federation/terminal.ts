@@ -24,6 +24,7 @@ const atTerminal = async (words, signIn) => {
   const { write } = process.stderr;
   process.stderr.write = (text) => {
     const [, url] = /^Log in at (\S+)/.exec(text) ?? [];
+    if (text.includes('[y/N]')) setImmediate(() => input.write('y\n'));
     // The login page's own address has the state too, and is no answer.
     if (url) signIn(url).then((back) => input.write(`${url}\n${back}\n`), failed.reject);
     return write(text);

@@ -221,8 +221,13 @@ test('a trial counts the entries, and names who would lose access or a group wit
     references: ['ldap://x/dc=b'],
   };
   t.deepEqual(await directories.test(ldapDefaults, { name: 'BOB', password: 'right' }), found);
-  const changes = { losing: [{ ...ann, groups: ['g'] }, cy], returning: [], disabled_here: 1 };
+  const changes = { losing: [{ ...ann, groups: ['g'] }, cy], gaining: [], returning: [], disabled_here: 1 };
   t.deepEqual(await directories.test(ldapDefaults, { name: 'bob@corp' }, 'd'), { ...found, changes });
+  there.groups.g = { member: ['cn=ann', 'cn=bob', 'cn=di', 'cn=eve'] };
+  users.eve = {};
+  t.deepEqual((await directories.test(ldapDefaults, undefined, 'd')).changes.gaining, [
+    { name: 'eve', groups: ['g'] },
+  ]);
   await t.throwsAsync(directories.test(ldapDefaults, { name: 'off' }), {
     message: /named "off".* refers to ldap:..x.dc=b/,
   });
