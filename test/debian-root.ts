@@ -1,6 +1,7 @@
 /** Installs Debian into a folder, from the mirror that this machine uses. Needs root. */
+
+import { run } from '../cli/guest/run.ts';
 import { installPackages } from '../cli/system-packages.ts';
-import { run } from './guest/run.ts';
 
 const keyring = '/usr/share/keyrings/debian-archive-keyring.gpg';
 

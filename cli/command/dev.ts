@@ -49,9 +49,10 @@ const welcome = async (rehearsal: Rehearsal): Promise<void> => {
     );
   say(`  admin credentials: ${rehearsal.directory}/clouds.yaml, for S3 ${rehearsal.directory}/s3.env`);
   say('Try next:');
+  say(`  ${shoal} launch demo${data}`);
   say(`  ${shoal} launch debian-13${data}`);
   say(`  ${shoal} host list${data}`);
-  say(`  ${shoal} object put demo README.md${data}`);
+  say(`  ${shoal} object put demo /etc/os-release${data}`);
   say(
     `  OS_CLIENT_CONFIG_FILE=${rehearsal.directory}/clouds.yaml openstack --os-cloud ${rehearsal.hosts.at(-1)?.name} token issue`,
   );

@@ -43,7 +43,10 @@ export const launchCommand = (program: Command): void => {
     )
     .option('--no-shell', 'return when the server runs; --output json implies this')
     .option('--wait', 'wait until the server runs, which it always does')
-    .addHelpText('after', `\nDistributions:\n  ${catalogueNames}`);
+    .addHelpText(
+      'after',
+      `\nDistributions:\n  ${catalogueNames}\n\n"demo" is a small guest that is built on this machine from Debian's packages.`,
+    );
   withSshOptions(command).action(async (imageOrFile: string, remote: string[], options: Options) => {
     const { client, format } = settingsOf(command);
     const logsIn = options.shell && format !== 'json';

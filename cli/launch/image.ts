@@ -127,7 +127,18 @@ const imageOfOrigin = async (
   return image;
 };
 
-/** In this order: a file, an image of the cloud, a name of the catalogue or a URL. */
+/** The small guest that is built on this machine, from Debian's packages. */
+const demoName = 'demo';
+
+const imageOfDemo = async (api: Client, report: Report): Promise<Image> => {
+  const { guestImage } = await import('../guest/guest.ts');
+  const file = await guestImage((line) => say(`Demo guest: ${line}`)).catch((cause: Error) => {
+    throw new ShoalError('CONFLICT', `Cannot launch "${demoName}": ${cause.message.trim()}`, { cause });
+  });
+  return persistently(say, () => imageOfFile(api, report, file));
+};
+
+/** In this order: a file, an image of the cloud, a name of the catalogue, a URL or the demo guest. */
 export const ensureImage = async (
   api: Client,
   report: Report,
@@ -142,6 +153,7 @@ export const ensureImage = async (
   if (distribution || isUrl) return imageOfOrigin(api, report, wanted, distribution, choice);
   return find(api, images, wanted).catch((thrown: unknown) => {
     if (!hasCode(thrown, 'NOT_FOUND')) throw thrown;
+    if (wanted === demoName) return imageOfDemo(api, report);
     throw new ShoalError(
       'NOT_FOUND',
       `Cannot launch "${wanted}": it is neither a file nor the name or id of an image, an http or https URL, or one of ${catalogueNames}`,

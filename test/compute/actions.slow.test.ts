@@ -2,11 +2,11 @@
 
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { guestKernel } from '../../cli/guest/kernel.ts';
+import { run } from '../../cli/guest/run.ts';
+import { buildInitrd } from '../../cli/guest/tree.ts';
 import { GiB } from '../../proto/units.ts';
 import { guestImage } from '../guest/guest.ts';
-import { guestKernel } from '../guest/kernel.ts';
-import { run } from '../guest/run.ts';
-import { buildInitrd } from '../guest/tree.ts';
 import { machinesDirectory, openDriver, runInGuest, withQemu } from '../hypervisors/real-qemu.ts';
 import { until } from '../until.ts';
 import { boot, clientOf } from './calls.ts';

@@ -1,7 +1,7 @@
 /** Builds `member-server.go` into the cache. */
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
-import { cache } from '../guest/cache.ts';
+import { cache } from '../../cli/guest/cache.ts';
 
 export const buildMemberServer = (): string => {
   const program = join(cache, '..', 'member-server');

@@ -2,7 +2,6 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { guestImage } from '../guest/guest.ts';
 import { skipIf } from '../skip.ts';
 import { until } from '../until.ts';
 import { qemuMissing, run, shoalBin, startCloud } from './cloud.ts';
@@ -25,7 +24,6 @@ skipIf(test, qemuMissing() || (process.getuid() !== 0 && 'it needs root'))(
       OS_CLOUD: 'shoal',
       XDG_CONFIG_HOME: join(cloud.directory, 'config'),
       data: cloud.directory,
-      disk: await guestImage(),
       node: process.execPath,
       bin: shoalBin,
     };
@@ -40,7 +38,7 @@ skipIf(test, qemuMissing() || (process.getuid() !== 0 && 'it needs root'))(
       until('green', { catches: true }, async () => (await cloud.health()).status === 'green');
 
     await sh(/^shoal launch .*/m.exec(launch)[0]);
-    t.regex(await sh(killAgent), /README\.md/);
+    t.regex(await sh(killAgent), /os-release/);
     await untilGreen();
     const before = await hostOfServer();
     t.regex(await sh(cutPower), /^just keep swimming$/m);

@@ -1,10 +1,10 @@
 /** A full Debian 12 guest with systemd, cloud-init and OpenSSH. Building it needs root and takes a few minutes. */
 import { globSync } from 'node:fs';
 import { join } from 'node:path';
+import { cachedImage } from '../../cli/guest/cache.ts';
+import { buildDisk, mke2fs } from '../../cli/guest/disk.ts';
+import { run } from '../../cli/guest/run.ts';
 import { installPackages } from '../../cli/system-packages.ts';
-import { cachedImage } from './cache.ts';
-import { buildDisk, mke2fs } from './disk.ts';
-import { run } from './run.ts';
 
 const packages = [
   'linux-image-cloud-amd64,initramfs-tools,systemd-sysv,systemd-resolved,udev,dbus,e2fsprogs',
@@ -12,7 +12,7 @@ const packages = [
 ];
 
 export const debianImage = (tell: (line: string) => void = () => undefined): Promise<string> =>
-  cachedImage(/debian|^disk/, tell, async (work, image) => {
+  cachedImage([import.meta.dirname], tell, async (work, image) => {
     if (process.getuid?.() !== 0) throw new Error('Cannot build the Debian guest: run this as root');
     installPackages({ mmdebstrap: 'mmdebstrap' }, tell);
     tell('installing Debian 12, which takes a few minutes');

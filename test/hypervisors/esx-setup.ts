@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { cache } from '../guest/cache.ts';
+import { cache } from '../../cli/guest/cache.ts';
 import { requirePackages } from './remote/packages.ts';
 
 const source = join(import.meta.dirname, 'esx/vcsim.go');

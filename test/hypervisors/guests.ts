@@ -3,13 +3,13 @@ import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { copyFile, mkdir, mkdtemp, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { cache } from '../guest/cache.ts';
-import { buildDisk } from '../guest/disk.ts';
+import { cache } from '../../cli/guest/cache.ts';
+import { buildDisk } from '../../cli/guest/disk.ts';
+import { copyModules, guestKernel } from '../../cli/guest/kernel.ts';
+import { unpacked } from '../../cli/guest/packages.ts';
+import { run } from '../../cli/guest/run.ts';
+import { buildInitrd, buildRoot, packRoot } from '../../cli/guest/tree.ts';
 import { guestImage } from '../guest/guest.ts';
-import { copyModules, guestKernel } from '../guest/kernel.ts';
-import { unpacked } from '../guest/packages.ts';
-import { run } from '../guest/run.ts';
-import { buildInitrd, buildRoot, packRoot } from '../guest/tree.ts';
 
 const replaceIn = async (path, from, to) => {
   const text = await readFile(path, 'utf8');

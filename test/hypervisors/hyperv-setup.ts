@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { findProgram } from '../../agent/hypervisor/program.ts';
-import { cache } from '../guest/cache.ts';
+import { cache } from '../../cli/guest/cache.ts';
 import { requirePackages } from './remote/packages.ts';
 
 const prefix = join(cache, '..', 'powershell');

@@ -6,9 +6,9 @@ import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { run } from '../../cli/guest/run.ts';
 import type { HypervisorSubject } from '../conform/hypervisor.ts';
 import { fakeRuntime } from '../fake/http.ts';
-import { run } from '../guest/run.ts';
 import { until } from '../until.ts';
 
 const [macAddress, guestAddress] = ['fa:16:3e:00:00:01', '192.0.2.10'];

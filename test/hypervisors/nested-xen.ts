@@ -7,10 +7,10 @@ import { existsSync, globSync } from 'node:fs';
 import { copyFile, mkdir, mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { activityOf } from '../../agent/disk/process/run-directory.ts';
-import { cache } from '../guest/cache.ts';
-import { copyModules, findKernel } from '../guest/kernel.ts';
-import { unpacked } from '../guest/packages.ts';
-import { run } from '../guest/run.ts';
+import { cache } from '../../cli/guest/cache.ts';
+import { copyModules, findKernel } from '../../cli/guest/kernel.ts';
+import { unpacked } from '../../cli/guest/packages.ts';
+import { run } from '../../cli/guest/run.ts';
 
 const modules = `virtio_pci 9pnet_virtio 9p overlay loop bridge veth
   xen-evtchn xen-gntdev xen-gntalloc xen-privcmd xenfs xen-blkback xen-netback`;

@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import type { DriverParts, Hypervisor } from '../../agent/hypervisor/port.ts';
 import { openQemu } from '../../agent/hypervisor/qemu/driver.ts';
+import { run } from '../../cli/guest/run.ts';
 import { fakeRuntime } from '../fake/http.ts';
-import { run } from '../guest/run.ts';
 import { lacking, skipIf } from '../skip.ts';
 import { until } from '../until.ts';
 

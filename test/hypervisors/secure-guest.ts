@@ -11,11 +11,11 @@ import { createHash } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { mkdir, mkdtemp, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { cache } from '../guest/cache.ts';
-import { emulationOptions } from '../guest/disk.ts';
-import { guestKernel } from '../guest/kernel.ts';
-import { unpacked } from '../guest/packages.ts';
-import { run } from '../guest/run.ts';
+import { cache } from '../../cli/guest/cache.ts';
+import { emulationOptions } from '../../cli/guest/disk.ts';
+import { guestKernel } from '../../cli/guest/kernel.ts';
+import { unpacked } from '../../cli/guest/packages.ts';
+import { run } from '../../cli/guest/run.ts';
 import { lacking } from '../skip.ts';
 
 export const secureGuestMissing = () =>

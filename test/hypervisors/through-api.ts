@@ -2,9 +2,9 @@
 import { readFileSync } from 'node:fs';
 import test from 'ava';
 import { allPids, argumentsOf } from '../../agent/fabric/system/processes.ts';
+import { run } from '../../cli/guest/run.ts';
 import { steadyTimers } from '../fake/steady-time.ts';
 import { guestImage } from '../guest/guest.ts';
-import { run } from '../guest/run.ts';
 import { startDevCloud } from '../network/dev-cloud.ts';
 import { until } from '../until.ts';
 import { guestFor } from './guests.ts';

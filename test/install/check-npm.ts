@@ -31,6 +31,7 @@ for (const name of process.argv[2] ? [process.argv[2]] : Object.keys(sources)) {
     const data = `--data ${work.path}/data`;
     await machine.sh(`shoal dev up --detach ${data}`);
     await bootServer(machine, await guestImage(), data);
+    assert.match(await machine.sh(`shoal launch demo --name nemo ${data} -- hostname`), /nemo$/);
     const panel =
       "fetch('http://127.0.0.1:9700/panel/page/main.ts').then(({ status }) => console.log(status))";
     assert.equal(await machine.sh(`node -e "${panel}"`), '200');

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import type { Hypervisor } from '../../agent/hypervisor/port.ts';
+import { run } from '../../cli/guest/run.ts';
 import { consoleOf } from '../conform/hypervisor.ts';
-import { run } from '../guest/run.ts';
 import { until } from '../until.ts';
 
 /** Waits until the test guest has printed `text`. If it does not, prints the state of the nested machine and fails. */

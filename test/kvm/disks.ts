@@ -6,10 +6,10 @@ import { createHash } from 'node:crypto';
 import { existsSync, globSync, readdirSync, readFileSync, realpathSync } from 'node:fs';
 import { link, mkdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { run } from '../../cli/guest/run.ts';
 import { bundleLibraries } from '../../cli/packaging/bundle-libraries.ts';
 import { systemPackages } from '../../cli/system-packages.ts';
 import { bootstrapDebian } from '../debian-root.ts';
-import { run } from '../guest/run.ts';
 import { nestedCache, nestedTree } from './machine.ts';
 
 /** A package that is added here is installed into the cached root at the next run. */

@@ -3,8 +3,8 @@ import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { rename } from 'node:fs/promises';
 import { join } from 'node:path';
+import { cache } from '../../cli/guest/cache.ts';
 import { bootstrapDebian } from '../debian-root.ts';
-import { cache } from '../guest/cache.ts';
 
 const options = [
   '--variant=minbase',

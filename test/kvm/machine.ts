@@ -7,7 +7,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { cache as guestCache } from '../guest/cache.ts';
+import { cache as guestCache } from '../../cli/guest/cache.ts';
 import { killIfFrozen } from '../hypervisors/nested-xen.ts';
 
 export const nestedCache = join(guestCache, '../kvm');

@@ -2,11 +2,11 @@
 import { randomBytes, randomUUID } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import test from 'ava';
+import { run } from '../../cli/guest/run.ts';
 import { specOf } from '../conform/hypervisor.ts';
 import { sh } from '../fabric/box.ts';
 import { openLab, subnet, withoutAudits } from '../fabric/lab.ts';
 import { guestImage } from '../guest/guest.ts';
-import { run } from '../guest/run.ts';
 import { machinesDirectory, openDriver, runInGuest } from '../hypervisors/real-qemu.ts';
 import { untilBooted } from './booted.ts';
 

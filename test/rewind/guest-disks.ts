@@ -1,9 +1,9 @@
 /** Disks as guests have them, written by a Linux kernel that then loses its power. */
 import { cp, mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { emulationOptions } from '../../cli/guest/disk.ts';
+import { guestKernel } from '../../cli/guest/kernel.ts';
 import { mustRun } from '../backup/served-volume.ts';
-import { emulationOptions } from '../guest/disk.ts';
-import { guestKernel } from '../guest/kernel.ts';
 
 /** The variables that give libguestfs the test guest's kernel, because a container has none installed. */
 export const kernelVariables = async (folder) => {

@@ -2,8 +2,8 @@
 import { randomUUID } from 'node:crypto';
 import { existsSync, mkdirSync, renameSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { run } from '../../../cli/guest/run.ts';
 import { GiB, KiB, MiB } from '../../../proto/units.ts';
-import { run } from '../../guest/run.ts';
 import { bootGuest } from '../remote/guest.ts';
 import { freeDiskBytes, freeMemoryBytes, networks } from '../remote/test-host.ts';
 

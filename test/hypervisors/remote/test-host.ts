@@ -4,8 +4,8 @@ import { mkdtempSync, readFileSync, statSync, truncateSync, writeFileSync } from
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { run } from '../../../cli/guest/run.ts';
 import { GiB } from '../../../proto/units.ts';
-import { run } from '../../guest/run.ts';
 
 /** As the host's own tools show it. */
 export interface VmFacts {

@@ -2,8 +2,8 @@
 import { randomUUID } from 'node:crypto';
 import { rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { run } from '../../../cli/guest/run.ts';
 import { GiB, MiB } from '../../../proto/units.ts';
-import { run } from '../../guest/run.ts';
 import { bootGuest, type Guest } from '../remote/guest.ts';
 import { freeDiskBytes, freeMemoryBytes, networks } from '../remote/test-host.ts';
 import { XenError } from './published-api.ts';

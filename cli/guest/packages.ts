@@ -3,7 +3,7 @@ import { rmSync } from 'node:fs';
 import { mkdir, mkdtemp, readdir, rename, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { installPackages, systemPackages } from '../../cli/system-packages.ts';
+import { installPackages, systemPackages } from '../system-packages.ts';
 import { run } from './run.ts';
 
 const cloudKernel = 'linux-image-cloud-amd64';

@@ -66,6 +66,7 @@ export const buildRoot = async (kernel: Kernel, busybox: string, tree: string): 
   for (const folder of [...folders.split(' '), `lib/modules/${kernel.version}`])
     await mkdir(join(tree, folder), { recursive: true });
   const program = ['usr/bin/busybox', 'bin/busybox'].map((path) => join(busybox, path)).find(existsSync);
+  if (!program) throw new Error(`Cannot find busybox in ${busybox}`);
   await cp(program, join(tree, 'bin/busybox'));
   const applets = (await run(program, ['--list'])).split('\n').filter((name) => name && name !== 'busybox');
   for (const name of applets) await symlink('busybox', join(tree, 'bin', name));

@@ -8,19 +8,19 @@ import { ensureTools } from './packages.ts';
 
 export const cache = join(process.env.XDG_CACHE_HOME ?? join(homedir(), '.cache'), 'shoal', 'guest');
 
-const hashOf = async (recipe: RegExp): Promise<string> => {
+const hashOf = async (recipe: readonly string[]): Promise<string> => {
   const hash = createHash('sha256');
-  for (const name of (await readdir(import.meta.dirname, { recursive: true })).sort()) {
-    const path = join(import.meta.dirname, name);
-    if (recipe.test(name) && (await stat(path)).isFile())
-      hash.update(`${name}\0`).update(await readFile(path));
-  }
+  for (const folder of [import.meta.dirname, ...recipe])
+    for (const name of (await readdir(folder, { recursive: true })).sort()) {
+      const path = join(folder, name);
+      if ((await stat(path)).isFile()) hash.update(`${name}\0`).update(await readFile(path));
+    }
   return hash.digest('hex').slice(0, 16);
 };
 
-/** `recipe` matches the files in this folder that the image depends on. `build` gets a scratch folder. */
+/** The image depends on this folder and those of `recipe`. `build` gets a scratch folder. */
 export const cachedImage = async (
-  recipe: RegExp,
+  recipe: readonly string[],
   tell: (line: string) => void,
   build: (work: string, image: string) => Promise<void>,
 ): Promise<string> => {

@@ -15,7 +15,7 @@ export interface Kernel {
 export const findKernel = async (folder: string): Promise<Kernel> => {
   const parent = ['usr/lib/modules', 'lib/modules'].map((path) => join(folder, path)).find(existsSync);
   const [version] = parent ? await readdir(parent) : [];
-  if (!version) throw new Error(`Cannot find a kernel in ${folder}`);
+  if (!parent || !version) throw new Error(`Cannot find a kernel in ${folder}`);
   return {
     version,
     image: join(folder, 'boot', `vmlinuz-${version}`),
@@ -34,7 +34,7 @@ export const guestKernel = async (): Promise<Kernel> => {
 };
 
 /** The kernel takes - and _ in a module's name for the same. */
-const nameOf = (path: string): string => basename(path).split('.')[0].replaceAll('-', '_');
+const nameOf = (path: string): string => basename(path).replace(/\..*/, '').replaceAll('-', '_');
 
 /**
  * Writes the named modules and those that they depend on, uncompressed, and leaves out those that are built in.
