@@ -27,3 +27,6 @@ export const parseCustomId = (id: string): (Size & { readonly baseId: string }) 
   const isValid = sizeFields.every((field) => isInRange(field, size[field]));
   return isValid && customName(baseId, size) === id ? { ...size, baseId } : undefined;
 };
+
+/** Of Nova's detailed quotas, whose body clients check strictly: the GiB that the root disks of custom sizes count with. */
+export const customDisksHeader = 'x-shoal-custom-disk-gigabytes';

@@ -10,3 +10,7 @@ export const bytes = (count: number): string => {
   }
   return `${unit === 0 || value >= 100 ? Math.round(value) : value.toFixed(1)} ${units[unit]}`;
 };
+
+/** In the unit of the APIs and in the one that people type. */
+export const mebibytesText = (countMiB: number): string =>
+  countMiB < 1024 ? `${countMiB} MiB` : `${countMiB} MiB (${Number((countMiB / 1024).toFixed(2))} GiB)`;

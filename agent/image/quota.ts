@@ -1,5 +1,6 @@
 /** A project's quotas on images. As in Glance they are Keystone's limits, and there are none until an admin registers them. */
 import { ShoalError } from '../../proto/error.ts';
+import { mebibytesText } from '../../proto/size-text.ts';
 import { MiB } from '../../proto/units.ts';
 import { type Amounts, openReservations } from '../flow/reservations.ts';
 import type { Runtime } from '../runtime/ports.ts';
@@ -38,7 +39,7 @@ const refusalOf = (limits: ImageLimits, used: Amounts, added: Amounts): ShoalErr
     return exceeded(`image_count_total: the project may have ${count} images and has ${used.count}`);
   if (sizeMiB >= 0 && added.bytes > 0 && used.bytes + added.bytes > sizeMiB * MiB)
     return exceeded(
-      `image_size_total: the project's images may take ${sizeMiB} MiB, and take ${Math.ceil(used.bytes / MiB)} MiB without this one`,
+      `image_size_total: the project's images may take ${mebibytesText(sizeMiB)}, and take ${Math.ceil(used.bytes / MiB)} MiB without this one`,
     );
   return undefined;
 };

@@ -5,6 +5,7 @@ import { pipeline } from 'node:stream/promises';
 import type { Command } from 'commander';
 import { hasCode, ShoalError } from '../../proto/error.ts';
 import type { Client } from '../client.ts';
+import { explainQuota } from '../object/quota.ts';
 import {
   accountOf,
   type Counter,
@@ -43,11 +44,13 @@ const putOne = async (api: Client, container: string, file: string, name: string
     );
   const put = () =>
     withProgress(file, found.size, (count) => putFile(api, objectAt(api, container, name), file, count));
-  await put().catch(async (error) => {
-    if (!hasCode(error, 'NOT_FOUND')) throw error;
-    await api.object.call('PUT /:account/:container', containerAt(api, container));
-    await put();
-  });
+  await put()
+    .catch(async (error) => {
+      if (!hasCode(error, 'NOT_FOUND')) throw error;
+      await api.object.call('PUT /:account/:container', containerAt(api, container));
+      await put();
+    })
+    .catch(explainQuota(api, container));
   return { container, name, file, bytes: found.size };
 };
 

@@ -5,6 +5,7 @@ import { type Quota, quotaCalls } from '../../proto/client/quotas.ts';
 import { parseSize } from '../../proto/units.ts';
 import type { Client } from '../client.ts';
 import { printList } from '../output.ts';
+import { otherQuotas } from '../resource/other-quotas.ts';
 import { findProjectId } from '../resource/project.ts';
 import { allQuotas as all, type Quotas } from '../resource/quotas.ts';
 import { waitOption } from '../wait.ts';
@@ -14,6 +15,9 @@ import { requireChange, verb } from './verbs.ts';
 const usageIn = async (api: Client, projectId: string, quotas: Quotas) => {
   const { service, resources } = quotas;
   const found: Partial<Record<string, Quota>> = await quotaCalls[service].read(api, projectId);
+  // They belong to a user, so the project's quotas count none.
+  if (found.key_pairs && projectId === api.projectId)
+    found.key_pairs = { ...found.key_pairs, used: (await api.compute.list('GET /os-keypairs')).length };
   return Object.entries(resources).flatMap(([resource, [, meaning]]) => {
     const quota = found[resource];
     return quota ? [{ service, resource, meaning, limit: quota.limit, in_use: quota.used }] : [];
@@ -28,7 +32,9 @@ const quotaAction =
     const api = await client();
     const id = project === undefined ? api.projectId : await findProjectId(api, project);
     for (const quotas of all) await change?.(api, id, quotas);
-    const rows = (await Promise.all(all.map((quotas) => usageIn(api, id, quotas)))).flat();
+    const rows = (
+      await Promise.all([...all.map((quotas) => usageIn(api, id, quotas)), otherQuotas(api, id)])
+    ).flat();
     printList(format, rows, [
       { title: 'RESOURCE', value: (row) => row.resource },
       { title: 'USED', value: (row) => row.in_use, right: true },

@@ -1,7 +1,7 @@
 /** The server for `shoal launch`, and the way into it. */
 
 import { accessSync } from 'node:fs';
-import { buildServer } from '../../proto/client/build.ts';
+import { buildServer, removeUnbuilt } from '../../proto/client/build.ts';
 import { lanAddressOf } from '../../proto/client/lan.ts';
 import {
   addFloatingIp,
@@ -51,6 +51,25 @@ const finish = async (api: Client, report: Report, { id }: Server): Promise<Serv
   return servers.show(api, id);
 };
 
+const creationOptions = [
+  'flavor',
+  'cpus',
+  'memory',
+  'disk',
+  'network',
+  'fixedIp',
+  'keyName',
+  'userData',
+] as const;
+
+/** It holds no data, so it can be replaced. */
+const isFailedLaunch = (api: Client, server: Server): boolean =>
+  server.status === 'ERROR' &&
+  server.user_id === api.userId &&
+  !server['OS-SRV-USG:launched_at'] &&
+  server.image !== '' &&
+  !server['os-extended-volumes:volumes_attached']?.length;
+
 /** Looks up all that the user named before it creates anything. */
 export const launch = async (
   api: Client,
@@ -66,9 +85,18 @@ export const launch = async (
   const namedFlavor = options.flavor === undefined ? undefined : await find(api, flavors, options.flavor);
   const named = options.network === undefined ? undefined : await namedNetwork(api, options.network);
   const existing = await servers.list(api);
-  if (existing.some(({ name }) => name === options.name)) {
+  const namesake = existing.some(({ name }) => name === options.name)
+    ? findByNameOrId(servers.noun, existing, options.name ?? '')
+    : undefined;
+  if (namesake && !isFailedLaunch(api, namesake)) {
     say(`Server ${options.name} exists already`);
-    return finish(api, report, findByNameOrId(servers.noun, existing, options.name ?? ''));
+    const ignored = creationOptions.filter((name) => options[name] !== undefined);
+    const flags = ignored.map((name) => `--${name.replace(/[A-Z]/g, '-$&').toLowerCase()}`);
+    if (flags.length > 0)
+      say(
+        `Not applied: ${flags.join(', ')}. Change the server, as with "shoal server resize", or delete it first`,
+      );
+    return finish(api, report, namesake);
   }
 
   const image = await ensureImage(api, report, imageOrFile, options);
@@ -89,6 +117,10 @@ export const launch = async (
     ...(userData !== undefined && { userData }),
   };
   const spec = await persistently(say, () => specOf(api, report, name, wanted));
+  if (namesake) {
+    say(`Server ${name} has never started. Creating it anew`);
+    await persistently(say, () => removeUnbuilt({ ...api, say }, namesake.id));
+  }
   const { id } = await buildServer(
     { ...api, say },
     {

@@ -16,7 +16,7 @@ export const allQuotas: readonly Quotas[] = [
     resources: {
       instances: ['--servers <count>', 'servers'],
       cores: ['--cores <count>', 'virtual CPUs of all servers'],
-      ram: ['--ram <MiB>', 'memory of all servers'],
+      ram: ['--ram <MiB>', 'memory of all servers in MiB'],
       key_pairs: ['--key-pairs <count>', 'key pairs of each user'],
       server_groups: ['--server-groups <count>', 'server groups'],
     },
@@ -26,9 +26,9 @@ export const allQuotas: readonly Quotas[] = [
     resources: {
       volumes: ['--volumes <count>', 'volumes'],
       snapshots: ['--snapshots <count>', 'snapshots of volumes'],
-      gigabytes: ['--gigabytes <GiB>', 'size of all volumes and snapshots'],
+      gigabytes: ['--gigabytes <GiB>', 'size of all volumes and snapshots in GiB'],
       backups: ['--backups <count>', 'backups of volumes'],
-      backup_gigabytes: ['--backup-gigabytes <GiB>', 'size of all backups'],
+      backup_gigabytes: ['--backup-gigabytes <GiB>', 'size of all backups in GiB'],
     },
   },
   {

@@ -2,6 +2,8 @@
 import { type Command, InvalidArgumentError } from 'commander';
 import { parseSizeField, type WantedSize } from '../../proto/client/size.ts';
 import type { Size } from '../../proto/custom-size.ts';
+import { GiB, MiB, parseSize } from '../../proto/units.ts';
+import { say } from '../output.ts';
 
 export interface SizeOptions {
   readonly flavor?: string;
@@ -10,10 +12,24 @@ export interface SizeOptions {
   readonly disk?: number;
 }
 
+/** GB is a power of 1000, and people who write it for a machine mostly mean GiB. */
+export const decimalNote = (field: keyof Size, text: string): string | undefined => {
+  const binary = text.replace(/([kmgtp])b\s*$/i, '$1').trim();
+  const [value, meant] = [
+    parseSizeField(field, text),
+    (parseSize(binary) ?? 0) / (field === 'ram' ? MiB : GiB),
+  ];
+  if (binary === text.trim() || Math.ceil(meant) === value) return undefined;
+  const unit = field === 'ram' ? 'MiB' : 'GiB';
+  return `Note: ${text} counts in powers of 1000, and gives ${value} ${unit}. For ${Math.ceil(meant)} ${unit}, write ${binary}`;
+};
+
 const parser =
   (field: keyof Size) =>
   (text: string): number => {
     try {
+      const note = decimalNote(field, text);
+      if (note) say(note);
       return parseSizeField(field, text);
     } catch (error) {
       throw new InvalidArgumentError((error as Error).message);

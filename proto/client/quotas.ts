@@ -92,8 +92,12 @@ export const quotaCalls: { readonly [Api in keyof QuotaNames]: QuotaCalls<QuotaN
       const { quota_set } = await compute.call('GET /os-quota-sets/:projectId/detail', { projectId });
       return quotasIn(quota_set, ({ in_use }) => in_use);
     },
-    set: ({ compute }, projectId, quota_set) =>
-      compute.call('PUT /os-quota-sets/:projectId', { projectId, body: { quota_set } }),
+    // Without `force`, Nova alone refuses a limit below the usage.
+    set: ({ compute }, projectId, limits) =>
+      compute.call('PUT /os-quota-sets/:projectId', {
+        projectId,
+        body: { quota_set: { ...limits, force: true } },
+      }),
     reset: ({ compute }, projectId) => compute.call('DELETE /os-quota-sets/:projectId', { projectId }),
   },
   volume: {

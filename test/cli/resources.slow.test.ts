@@ -468,3 +468,35 @@ test.serial('object: no name and no link leads a download out of its folder', as
   t.like(await nemo('object delete -r traps'), { done: 7 });
   await fails(t, nemo('object list traps'), 'NOT_FOUND', /./);
 });
+
+withServers(
+  'launch: a server that never started is replaced, and sizes and quotas come with units',
+  async (t) => {
+    const launch = (more) =>
+      runInProcess(wordsOf(`launch tiny.img --cloud nemo --name fit --no-shell ${more}`));
+    await fails(t, launch('--memory 4T'), 'NO_CAPACITY', /memory/);
+    t.regex((await launch('--memory 128MB --disk 3')).err, /gives 123 MiB. For 128 MiB, write 128M\n.*anew/s);
+    t.regex((await launch('--cpus 2 --disk 4')).err, /Not applied: --cpus, --disk/);
+    const rows = Object.fromEntries(
+      (await admin('quota set reef --cores 0 --ram 2048 --object-bytes 1')).map((row) => [row.resource, row]),
+    );
+    t.like(rows, {
+      cores: { limit: 0 },
+      custom_disk_gigabytes: { limit: 10_000, in_use: 3 },
+      pool: { limit: 500 },
+    });
+    const own = (await nemo('quota show')).find(({ resource }) => resource === 'key_pairs');
+    t.is(own.in_use, (await nemo('keypair list')).length);
+    await admin('quota set reef --cores unlimited');
+    await fails(
+      t,
+      nemo('launch tiny.img --memory 3G --no-shell'),
+      'FORBIDDEN',
+      /limit is 2048 MiB \(2 GiB\)/,
+    );
+    await fails(t, nemo('object put small tiny.img'), 'TOO_LARGE', /The project may hold 1 B/);
+    await admin('quota reset reef');
+    await nemo('object delete small');
+    await nemo('server delete fit --wait');
+  },
+);

@@ -1,17 +1,18 @@
 /** `os-quota-sets`, `os-quota-class-sets` and `limits`. */
 
+import { customDisksHeader } from '../../../proto/custom-size.ts';
 import { ShoalError } from '../../../proto/error.ts';
 import type { Call } from '../../http/frame.ts';
 import { principalOf } from '../../http/port.ts';
 import { builtInLimits, type Limits, type Resource, type Scope } from '../quota/quotas.ts';
-import { itemOf, usageOf } from '../quota/server-quota.ts';
+import { customDisksOf, itemOf, usageOf } from '../quota/server-quota.ts';
 import { isTrue } from '../server/server-request.ts';
 import { callerFrom } from '../server/servers.ts';
 import { type Context, param, requireProject, requireProjectAccess, type Serve } from './context.ts';
 import { checkParameters, lastOf } from './list-dialect.ts';
 import { type Change, downgrade } from './microversion.ts';
 
-type Usage = Partial<Limits>;
+type Usage = Partial<Limits> & { readonly customDisksGiB: number };
 
 const networkResources: readonly Resource[] = [
   'fixed_ips',
@@ -72,8 +73,10 @@ const usageIn = async (context: Context, { projectId, userId }: Scope): Promise<
     context.groups.list(projectId),
     userId ? context.keyPairs.list(userId) : [],
   ]);
+  const items = servers.flat().filter(isOwn).map(itemOf);
   return {
-    ...usageOf(servers.flat().filter(isOwn).map(itemOf)),
+    ...usageOf(items),
+    customDisksGiB: customDisksOf(items),
     server_groups: groups.filter(isOwn).length,
     key_pairs: keyPairs.length,
   };
@@ -109,7 +112,8 @@ const showQuotasDetail: Serve<'showQuotasDetail'> = async (context, request, ver
     in_use: usage[name as Resource] ?? 0,
     reserved: 0,
   }));
-  return { body: { quota_set: { id: scope.projectId, ...view } } };
+  const headers = { [customDisksHeader]: String(usage.customDisksGiB) };
+  return { headers, body: { quota_set: { id: scope.projectId, ...view } } };
 };
 
 const showDefaultQuotas: Serve<'showDefaultQuotas'> = async ({ quotas }, request, version) => ({

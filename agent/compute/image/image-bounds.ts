@@ -3,6 +3,7 @@
  * again, because the size of a packed image is known only once it is unpacked.
  */
 import { ShoalError } from '../../../proto/error.ts';
+import { mebibytesText } from '../../../proto/size-text.ts';
 import { GiB, MiB } from '../../../proto/units.ts';
 import { fileBytesMaxFor } from '../../image/limits.ts';
 import type { ImageDisk } from '../../image/port.ts';
@@ -41,8 +42,11 @@ export const checkBound = (
   { bytes, virtualBytes }: Pick<ImageDisk, 'bytes' | 'virtualBytes'>,
 ): void => {
   if (virtualBytes <= bytesMax && bytes <= fileBytesMaxFor(bytesMax)) return;
+  const needed = virtualBytes > bytesMax ? virtualBytes : bytes;
+  const inUnit = (count: number): string =>
+    what === 'memory' ? mebibytesText(Math.ceil(count / MiB)) : `${Math.ceil(count / GiB)} GiB`;
   throw new ShoalError(
     'BAD_REQUEST',
-    `Flavor's ${what} is too small for requested image. Flavor ${what} is ${bytesMax} bytes, image is ${virtualBytes > bytesMax ? virtualBytes : bytes} bytes.`,
+    `Flavor's ${what} is too small for requested image. Flavor ${what} is ${bytesMax} bytes, image is ${needed} bytes. It has ${inUnit(bytesMax)}, and the image needs ${inUnit(needed)}.`,
   );
 };

@@ -1,5 +1,6 @@
 /** The limits that admins set: for all projects, for one project, and for one user within a project. */
 import { ShoalError } from '../../../proto/error.ts';
+import { mebibytesText } from '../../../proto/size-text.ts';
 import type { Formats } from '../../membership/formats.ts';
 import { featureRegisters } from '../../table/feature-registers.ts';
 import type { RegisterSchema, Registers, Tables } from '../../table/port.ts';
@@ -50,10 +51,14 @@ export const effectiveLimit = (limits: Limits, resource: Resource): number =>
 /** Throws FORBIDDEN in Nova's words. `total` includes what is requested. */
 export const checkLimit = (limits: Limits, resource: Resource, requested: number, total: number): void => {
   const limit = effectiveLimit(limits, resource);
+  const inUnit = (): string =>
+    resource === 'ram'
+      ? `. The limit is ${mebibytesText(limit)}, of which ${mebibytesText(Math.max(0, limit - total + requested))} are free`
+      : '';
   if (requested > 0 && total > limit)
     throw new ShoalError(
       'FORBIDDEN',
-      `Quota exceeded for ${resource}: Requested ${requested}, but already used ${total - requested} of ${limit} ${resource}`,
+      `Quota exceeded for ${resource}: Requested ${requested}, but already used ${total - requested} of ${limit} ${resource}${inUnit()}`,
     );
 };
 

@@ -43,7 +43,7 @@ export const usageOf = (items: readonly Item[]): Usage => ({
   ram: items.reduce((sum, { memoryMiB }) => sum + memoryMiB, 0),
 });
 
-const customDisksOf = (items: readonly Item[]): number =>
+export const customDisksOf = (items: readonly Item[]): number =>
   items.reduce((sum, { customDiskGiB = 0 }) => sum + customDiskGiB, 0);
 
 /** Nova has no quota for root disks, because its flavors bound them. Those of custom sizes get the limit that volumes have. */
@@ -51,7 +51,7 @@ const checkCustomDisks = (limit: number, requested: number, total: number): void
   if (limit >= 0 && total > limit)
     throw new ShoalError(
       'FORBIDDEN',
-      `Quota exceeded for gigabytes: Requested ${requested}, but the root disks of custom sizes already use ${total - requested} of ${limit} gigabytes`,
+      `Quota exceeded for gigabytes: Requested ${requested} GiB, but the root disks of custom sizes already use ${total - requested} of ${limit} GiB`,
     );
 };
 

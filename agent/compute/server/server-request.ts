@@ -2,6 +2,7 @@
 
 import { ShoalError } from '../../../proto/error.ts';
 import type { CreateServer } from '../../../proto/rest/compute/server.ts';
+import { mebibytesText } from '../../../proto/size-text.ts';
 import { GiB } from '../../../proto/units.ts';
 import { parseBoolean } from '../../base/boolean.ts';
 import { textOf } from '../../base/text.ts';
@@ -89,7 +90,10 @@ export const needsConfigDrive = (
 ): boolean => properties.img_config_drive === 'mandatory' || personality.length > 0;
 
 export const checkMemoryFits = (minRamMiB: number, flavor: Flavor): void => {
-  if (flavor.memoryMiB < minRamMiB) throw bad("Flavor's memory is too small for requested image.");
+  if (flavor.memoryMiB < minRamMiB)
+    throw bad(
+      `Flavor's memory is too small for requested image. It has ${mebibytesText(flavor.memoryMiB)}, and the image needs ${mebibytesText(minRamMiB)}.`,
+    );
 };
 
 export const checkImageFits = (image: Image, flavor: Flavor, bound: Bound = rootBound(flavor)): void => {

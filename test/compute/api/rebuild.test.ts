@@ -63,7 +63,11 @@ test('a rebuild replaces what it names, and keeps the key and the user data unle
     [/400 Userdata/, { user_data: '%' }],
     [/400 .*was deleted/, { imageRef: foreign }, { image: { id: foreign } }],
     [/400 Secure Boot needs/, { imageRef: cloud.image.id }, secure],
-    [/400 .*memory is too small/, { imageRef: await ofSnapshot({ minRamMiB: 129 }) }, onVolume],
+    [
+      /400 .*memory is too small.* needs 129 MiB/,
+      { imageRef: await ofSnapshot({ minRamMiB: 129 }) },
+      onVolume,
+    ],
     [/400 Snapshot/, { imageRef: await ofSnapshot() }, onVolume],
     [
       /400 .*disk is too small/,

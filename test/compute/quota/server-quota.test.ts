@@ -77,7 +77,7 @@ test('the own root disk of a custom size counts in gigabytes, and at its largest
   await admit({ ...custom(9), image: { id: '' } });
   await t.throwsAsync(
     serverQuota.resize(await admit(custom(2)), custom(3).flavor),
-    exceeded(/Requested 1, .* use 66 of 66/),
+    exceeded(/Requested 1 GiB, .* use 66 of 66/),
   );
   await t.throwsAsync((await setUp({}, 0)).admit(custom(1)), exceeded());
 });
