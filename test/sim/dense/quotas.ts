@@ -77,11 +77,17 @@ export const quotaArea = (
     };
     return { ids: ['default'], body: { quota_class_set: { [name]: limit } }, effect };
   };
+  /** As in Neutron, a router's ports count, but no quota refuses them. */
+  const unchecked = (model, id: string, name: string): number =>
+    model.all(
+      'port',
+      (port) => name === 'port' && port.$project === id && /^network:/.test(port.device_owner),
+    ).length;
   function* isKept(model) {
     for (const { id, limits, used } of model.all(kind))
       for (const name in used)
         yield limits[name] >= 0 &&
-          used[name] > limits[name] &&
+          used[name] - unchecked(model, id, name) > limits[name] &&
           `project ${id} uses ${used[name]} of ${limits[name]} ${name}`;
   }
   return {
