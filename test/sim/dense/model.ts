@@ -38,6 +38,8 @@ export interface Kind {
   readonly isSharedWith?: (doc: Doc, project: string, model: Model) => boolean;
   /** The fields by which its list can be filtered. With them, a tenant's reads are checked too. */
   readonly filters?: readonly string[];
+  /** Further queries of that list, made from one resource, each with the test of what it must find. */
+  readonly queries?: (doc: Doc) => Record<string, (other: Doc) => unknown>;
   /** The titles of the actions that bring it into a state in which `action` is likely to succeed. Each is taken before the next is asked for. */
   readonly leadIn?: (doc: Doc, action, random) => Iterable<string>;
   /** How many a project gets. */

@@ -1,7 +1,7 @@
 /** Reads the cloud until it is what the model wants. Only what may have changed is read, unless all is asked for. */
 import { secondMs } from '../../../proto/units.ts';
 import { check } from '../whole/cloud.ts';
-import { difference, differs, idsOf } from './compare.ts';
+import { difference } from './compare.ts';
 import type { Doc, Model } from './model.ts';
 
 /** The slowest effect, a failover, takes about a minute. */
@@ -10,7 +10,7 @@ const settleMsMax = 120 * secondMs;
 /** Yields what is wrong. A law has the name that docs/design/simulator.md gives it. */
 export type Law = (model: Model, turn) => Iterable<string | undefined | false>;
 
-const keyOf = ({ path, key }) => key ?? path.split('/').at(-1).replaceAll('-', '_');
+export const keyOf = ({ path, key }) => key ?? path.split('/').at(-1).replaceAll('-', '_');
 const firstOf = (problems) => Iterator.from(problems).find(Boolean);
 
 /** Repeats `look` until it has no complaint. */
@@ -93,43 +93,4 @@ export const newObserver = (model: Model, laws: Law[]) => {
       model.open.clear();
     },
   };
-};
-
-/** A tenant's own view of a kind: one resource, a filtered list, and a list in pages. */
-export const checkReads = async (turn, doc: Doc): Promise<void> => {
-  const { model, tenant, random } = turn;
-  const kind = model.kinds[doc.$kind];
-  if (!kind.filters || doc.$project !== tenant.id) return;
-  const listPath = kind.path + (kind.all?.startsWith('/detail') ? '/detail' : '');
-  const list = async (query) =>
-    (await tenant.read(`${listPath}?${query}`))[keyOf(kind)].filter((each) => !kind.omits?.(each));
-  const judge = (problem) => check(!problem, 'Model', `after ${turn.title}: ${problem}`);
-  const field = random.pick(kind.filters);
-  const own = (docs) => idsOf(docs.filter(({ id }) => model.get(doc.$kind, id)?.$project === tenant.id));
-  const whole = await list('');
-  judge(differs(`the list of ${doc.$kind}`, own(model.all(doc.$kind)), own(whole)));
-  for (const { id } of whole) {
-    const listed = model.get(doc.$kind, id);
-    const isVisible =
-      listed?.$project === tenant.id || (listed && kind.isSharedWith?.(listed, tenant.id, model));
-    judge(!isVisible && `${tenant.name} is shown the ${doc.$kind} ${id}`);
-  }
-  if (doc[field]) {
-    const filtered = await list(
-      `${field}=${encodeURIComponent(field === 'name' && doc.$kind === 'server' ? `^${doc.name}$` : doc[field])}`,
-    );
-    judge(differs(`the list by ${field}`, own(model.where(doc.$kind, field, doc[field])), own(filtered)));
-  }
-  const at = random.int(whole.length);
-  const [next] = await list(`limit=1&marker=${whole[at].id}`);
-  judge(!kind.omits && differs(`the page after ${whole[at].id}`, whole[at + 1]?.id, next?.id));
-  const answer = await tenant.read(`${kind.path}/${doc.id}`);
-  const entry = whole.find(({ id }) => id === doc.id);
-  const text = difference(
-    entry,
-    answer.id ? answer : Object.values(answer)[0],
-    true,
-    new Set([...(kind.ignored ?? []), 'updated_at', 'revision_number']),
-  );
-  judge(text && `the shown ${doc.$kind}${text}`);
 };

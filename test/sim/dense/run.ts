@@ -34,6 +34,7 @@ const firstActions = [
   'volume createVolume',
   'volume createSnapshot',
   's3 PUT:bucket',
+  'object updateAccount',
   's3 PUT:object',
   'object putObject',
   'object updateObject',

@@ -7,8 +7,8 @@ import type { Action } from './action.ts';
 import { noteBoots } from './areas/machines.ts';
 import { checkDisks } from './disks.ts';
 import type { Doc } from './model.ts';
-import { checkReads } from './observer.ts';
 import { isNearQuota } from './quotas.ts';
+import { checkReads } from './reads.ts';
 import { changingCalls, send } from './routes.ts';
 
 /** How often an id is another project's or of something deleted, the caller may only read, and a request is sent although the model expects a refusal. */
@@ -166,7 +166,7 @@ export const step = async (turn, focus?: Doc): Promise<{ doc?: Doc } | undefined
   await checkDisks(turn);
   await action.area.probe?.(turn);
   const isLeft = doc && !turn.alien && model.all(doc.$kind).includes(doc);
-  if (isLeft && random.chance(0.1)) await checkReads(turn, doc);
+  if (isLeft && random.chance(0.2)) await checkReads(turn, doc);
   turn.reach.count(action, turn.alien === doc ? undefined : doc, isDone || action.isUnsupported);
   if (isDone && plan.thenMakes) await turn.make(plan.thenMakes);
   return { doc: isLeft && (!doc.$project || doc.$project === tenant.id) ? doc : undefined };

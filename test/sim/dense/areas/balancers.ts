@@ -63,9 +63,21 @@ const listenerFields = ({ random }) => ({
   timeout_client_data: 1000 + random.int(900),
   allowed_cidrs: [`192.0.${random.int(9)}.0/24`],
 });
+const persistence = {
+  type: 'SOURCE_IP',
+  cookie_name: null,
+  persistence_timeout: null,
+  persistence_granularity: null,
+};
+const protocolOf = ({ random }) => random.pick(['TCP', 'HTTP']);
+const fits = (listener, pool): boolean => listener.protocol === 'TCP' || pool.protocol === 'HTTP';
+const httpFields = ({ name, random }) => ({
+  url_path: `/${name()}`,
+  expected_codes: `200-20${1 + random.int(8)}`,
+});
 const poolFields = ({ random, flag }) => ({
   lb_algorithm: random.pick(['ROUND_ROBIN', 'LEAST_CONNECTIONS', 'SOURCE_IP']),
-  ...(flag() && { session_persistence: null }),
+  session_persistence: flag() ? null : persistence,
 });
 const memberFields = ({ random, flag }) => ({
   weight: random.int(5),
@@ -123,30 +135,41 @@ const actions = {
       const fields = {
         ...common(turn),
         ...listenerFields(turn),
-        protocol: 'TCP',
+        protocol: protocolOf(turn),
         protocol_port: taken?.protocol_port ?? newPortNumber(turn),
       };
       const pool = turn.flag() && turn.pick('pool');
       return {
         ...below(balancer, 'loadbalancer_id', { ...fields, ...(pool && { default_pool_id: pool.id }) }),
-        refused: taken || (pool && pool.$parent !== balancer.id),
+        refused: taken || (pool && (pool.$parent !== balancer.id || !fits(fields, pool))),
       };
     },
     change(turn, doc) {
       if (turn.flag()) return changing(listenerFields)(turn, doc);
       const pool = turn.pick('pool');
-      return { fields: { default_pool_id: pool.id }, refused: pool.$parent !== doc.$parent };
+      return {
+        fields: { default_pool_id: pool.id },
+        refused: pool.$parent !== doc.$parent || !fits(doc, pool),
+      };
     },
   }),
   ...record('Pool', 'pool', 'pool', {
     parent: 'balancer',
     create: (turn, balancer) =>
-      below(balancer, 'loadbalancer_id', { ...common(turn), ...poolFields(turn), protocol: 'TCP' }),
+      below(balancer, 'loadbalancer_id', {
+        ...common(turn),
+        ...poolFields(turn),
+        protocol: protocolOf(turn),
+      }),
     change: changing(poolFields),
   }),
   ...record('Member', 'member', 'member', {
     parent: 'pool',
-    create: (turn) => ({ fields: newMember(turn) }),
+    create(turn, pool) {
+      const [twin] = turn.random.chance(0.2) ? partsOf(turn.model, 'member', pool.id) : [];
+      const same = twin && { address: twin.address, protocol_port: twin.protocol_port };
+      return { fields: { ...newMember(turn), ...same }, refused: twin };
+    },
     change: changing(memberFields),
   }),
   replaceMembers: on('pool', (turn, pool) => {
@@ -170,10 +193,17 @@ const actions = {
   ...record('HealthMonitor', 'monitor', 'healthmonitor', {
     parent: 'pool',
     create: (turn, pool) => ({
-      ...below(pool, 'pool_id', { ...common(turn), ...monitorFields(turn), type: 'TCP' }),
+      ...below(pool, 'pool_id', {
+        ...common(turn),
+        ...monitorFields(turn),
+        ...(turn.flag() ? { type: 'TCP' } : { type: 'HTTP', ...httpFields(turn) }),
+      }),
       refused: pool.healthmonitor_id,
     }),
-    change: changing(monitorFields),
+    change: changing((turn, { type }) => ({
+      ...monitorFields(turn),
+      ...(type === 'HTTP' && httpFields(turn)),
+    })),
   }),
 };
 
@@ -196,7 +226,9 @@ const specOf = (model, balancer) => {
       const [monitor] = enabled('monitor', pool);
       return {
         id: pool.id,
+        protocol: pool.protocol,
         algorithm: pool.lb_algorithm,
+        persistence: pool.session_persistence && { type: pool.session_persistence.type },
         members: enabled('member', pool).map((each) => ({
           id: each.id,
           address: each.address,
@@ -211,6 +243,12 @@ const specOf = (model, balancer) => {
               timeoutSeconds: monitor.timeout,
               rise: monitor.max_retries,
               fall: monitor.max_retries_down,
+              ...(monitor.type === 'HTTP' && {
+                http: {
+                  path: monitor.url_path,
+                  expectedCodes: [monitor.expected_codes.split('-').map(Number)],
+                },
+              }),
             }
           : null,
       };

@@ -240,7 +240,7 @@ const swift = {
     };
   }),
   updateAccount: update('account', undefined, (turn, { metadata }) => {
-    const entries = newEntries(turn);
+    const entries = { ...newEntries(turn), 'temp-url-key': turn.name() };
     return {
       body: undefined,
       headers: prefixed('x-account-meta-', entries),

@@ -29,7 +29,14 @@ const image = {
   all: '?visibility=all&limit=100',
   max: 3,
   weight: 1.5,
-  filters: ['name', 'status'],
+  filters: ['name', 'status', 'visibility', 'protected', 'disk_format'],
+  queries: ({ size }) => ({
+    'tag=red': ({ tags }) => tags.includes('red'),
+    ...(size && {
+      [`size_min=${size}`]: (other) => other.size >= size,
+      [`size_max=${size}`]: (other) => other.size !== null && other.size <= size,
+    }),
+  }),
   isSharedWith,
   refs: { $shelved: ['server', 'cascade'] },
   ignored: [

@@ -56,6 +56,23 @@ export const validate = ({ cloud }, text: string) =>
     headers: { 'x-subject-token': text },
   });
 
+const checkAssignments = async ({ model, read, judge }, user, projects): Promise<void> => {
+  const { role_assignments: listed } = await read(`${api}/role_assignments?effective&user.id=${user.id}`);
+  const reached = idsOf((await read(`${api}/users/${user.id}/projects`)).projects);
+  for (const project of projects) {
+    const roles = rolesOn(model, user, project);
+    const found = listed.flatMap(({ role, scope }) => (scope.project?.id === project.id ? role.id : []));
+    judge(differs(`the effective roles of ${user.id} on ${project.id}`, roles, [...new Set(found)]));
+    judge(
+      differs(
+        `whether ${user.id} lists ${project.id}`,
+        roles.length > 0 && isEnabled(model, project),
+        reached.includes(project.id),
+      ),
+    );
+  }
+};
+
 /** So that there is always one that an action could end. */
 const keepToken = async (turn, user): Promise<void> => {
   const answer = await logIn(turn, proofOf(turn, user));
@@ -80,6 +97,7 @@ export const probe = async (turn) => {
           rolesIn(await logIn(turn, proofOf(turn, user), { project: { id: project.id } })),
         ),
       );
+    if (model.get('user', user.id) && random.chance(0.3)) await checkAssignments(turn, user, own('project'));
     if (!user.$tokens?.some(({ isEnded }) => !isEnded)) await keepToken(turn, user);
     for (const { text, project, isEnded } of user.$tokens ?? [])
       await eventually(turn, async () => {

@@ -39,9 +39,12 @@ function* devicesMatch(model, server, definition) {
         link: { networkId: port.network_id },
       })),
       diskCount: volumes.length + (server.image ? 1 : 0) + (server.status === 'RESCUE' ? 1 : 0),
-      firmware: hardware.firmware,
-      chipset: hardware.machine_type,
-      nicModel: hardware.nic_model,
+      // A rescue has the hardware of its image.
+      ...(server.status !== 'RESCUE' && {
+        firmware: hardware.firmware,
+        chipset: hardware.machine_type,
+        nicModel: hardware.nic_model,
+      }),
     },
     {
       firmware: 'bios',

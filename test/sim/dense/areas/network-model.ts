@@ -1,10 +1,12 @@
 /** The Network API's kinds, how they are connected, and the law of their addresses. */
 import { network as api } from '../../whole/tenants.ts';
 import { differs, idsOf } from '../compare.ts';
+import { tagQueries } from '../reads.ts';
 
 export const neutron = (plural: string, more) => ({
   path: `${api}/${plural}`,
   filters: ['name', 'description'],
+  queries: () => tagQueries,
   ...more,
 });
 export const labels = (turn) => ({ name: turn.name(), description: turn.name() });
@@ -31,13 +33,21 @@ const isGranted = (model, id, project) =>
 export const isInner = (network) => !network.$isFixed;
 export const hasSubnet = (network) => isInner(network) && network.subnets.length > 0;
 
+const lastOf = (address: string): number => Number(address.split('.')[3]);
+const isInPool = ({ allocation_pools }, address: string): boolean =>
+  allocation_pools.some(
+    ({ start, end }) => lastOf(start) <= lastOf(address) && lastOf(address) <= lastOf(end),
+  );
+
 /** What a port starts with, unless its request says otherwise. */
 export const newPort = (model, network, project) => ({
   network_id: network.id,
   project_id: project,
   port_security_enabled: network.port_security_enabled,
   security_groups: network.port_security_enabled ? [defaultGroupOf(model, project).id] : [],
-  fixed_ips: (ips) => ips.length === Math.min(1, network.subnets.length),
+  fixed_ips: (ips) =>
+    ips.length === Math.min(1, network.subnets.length) &&
+    ips.every((ip) => isInPool(model.get('subnet', ip.subnet_id), ip.ip_address)),
 });
 
 export const kinds = {
@@ -47,6 +57,7 @@ export const kinds = {
   }),
   subnet: neutron('subnets', {
     max: 3,
+    filters: ['name', 'network_id', 'cidr', 'enable_dhcp'],
     refs: { network_id: ['network', 'cascade'], subnetpool_id: ['subnetpool', 'refuse'] },
     isSharedWith: (doc, project, model) => isGranted(model, doc.network_id, project),
   }),
@@ -54,6 +65,13 @@ export const kinds = {
   port: neutron('ports', {
     max: 6,
     weight: 2,
+    filters: ['name', 'network_id', 'device_id', 'device_owner', 'mac_address', 'admin_state_up'],
+    queries: ({ fixed_ips: [ip] }) => ({
+      ...tagQueries,
+      ...(ip && {
+        [`fixed_ips=subnet_id%3D${ip.subnet_id}`]: (port) => subnetIds(port).includes(ip.subnet_id),
+      }),
+    }),
     refs: {
       network_id: ['network', 'refuse', (port) => port.project_id && port.network_id],
       fixed_ips: ['subnet', 'refuse', (port) => port.project_id && subnetIds(port)],

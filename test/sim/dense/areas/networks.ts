@@ -125,7 +125,13 @@ const actions = {
   }),
   ...record('Subnet', 'subnet', 'subnet', {
     create: createSubnet,
-    change: (turn, subnet) => ({ fields: turn.some(subnetFields(turn, subnet)) }),
+    change(turn, subnet) {
+      if (turn.random.chance(0.7)) return { fields: turn.some(subnetFields(turn, subnet)) };
+      const first = turn.random.pick([1, 2, 20, 40]);
+      const allocation_pools = [{ start: addressIn(subnet, first), end: addressIn(subnet, 150) }];
+      // The first address is the gateway's.
+      return !subnet.subnetpool_id && !turn.alien && { fields: { allocation_pools }, refused: first === 1 };
+    },
   }),
   ...record('Subnetpool', 'subnetpool', 'subnetpool', {
     create: (turn) => ({
@@ -136,6 +142,11 @@ const actions = {
   }),
   ...record('Port', 'port', 'port', {
     create(turn) {
+      if (!turn.isPreparing && turn.random.chance(0.15)) {
+        const twin = turn.own('port', ({ fixed_ips }) => fixed_ips.length > 0);
+        const field = turn.random.pick(['fixed_ips', 'mac_address']);
+        return { fields: { network_id: twin.network_id, [field]: twin[field] }, refused: true };
+      }
       const network = turn.use('network', hasSubnet);
       const fields = { network_id: network.id, ...(!turn.isPreparing && turn.some(portFields(turn))) };
       const shows = { ...newPort(turn.model, network, turn.tenant.id), ...fields, device_id: '' };
@@ -211,6 +222,15 @@ const actions = {
   }),
   ...record('SecurityGroupRule', 'rule', 'security_group_rule', {
     create(turn) {
+      if (turn.random.chance(0.15)) {
+        const twin = turn.own('rule', ({ protocol }) => protocol);
+        const names =
+          'security_group_id direction protocol port_range_min port_range_max remote_ip_prefix remote_group_id';
+        return {
+          fields: Object.fromEntries(names.split(' ').map((name) => [name, twin[name]])),
+          refused: true,
+        };
+      }
       const first = newPortNumber(turn);
       const fields = {
         security_group_id: turn.pick('securityGroup').id,

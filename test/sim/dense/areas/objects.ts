@@ -6,13 +6,14 @@ import { type Area, inApi, newEntries, on } from '../action.ts';
 import { accountOf, currentOf, objectsIn, prefixed, tagsIn } from './buckets.ts';
 import { checkListing } from './listings.ts';
 import { bucketOf, digest, object } from './object-model.ts';
+import { checkObjectReads } from './object-reads.ts';
 
 const isShut = ({ openness }) => !openness.s3 && !openness.swift;
 
 /** In a row, in a row's body, or in chunks. */
 const newData = ({ name, random }) => name().padEnd(random.pick([20, 20, 5_000, 70_000]), '.');
 const hasQuota = ({ swift }) => swift.metadata['quota-count'];
-const isLocked = (version) => version?.isHeld || version?.isRetained;
+const isLocked = (version) => version?.isHeld || version?.mode;
 
 /** The effect of a write, or without `version` of a deletion. */
 const writing =
@@ -66,8 +67,23 @@ const withUpload = (plan, more?) =>
 const put = (turn, doc) => {
   const [metadata, data] = [newEntries(turn), newData(turn)];
   const headers = prefixed('x-amz-meta-', metadata);
-  const way = turn.random.int(5);
-  if (way > 1) return write(turn, doc, { data, metadata }, { body: data, headers });
+  const way = turn.random.int(6);
+  if (way > 3) return write(turn, doc, { data, metadata }, { body: data, headers });
+  if (way === 3) {
+    const [current, isRight] = [currentOf(doc), turn.flag()];
+    if (current?.isMultipart) return undefined;
+    const tag = turn.name();
+    const more = {
+      'if-match': `"${isRight && current ? digest(current.data) : digest('')}"`,
+      'x-amz-tagging': `k=${tag}`,
+    };
+    return write(
+      turn,
+      doc,
+      { data, metadata, tag },
+      { body: data, headers: { ...headers, ...more }, refused: !isRight || !current },
+    );
+  }
   if (way === 1)
     return write(
       turn,
@@ -76,12 +92,19 @@ const put = (turn, doc) => {
       { body: data, headers: { ...headers, 'if-none-match': '*' }, refused: currentOf(doc) },
     );
   const source = turn.pick('object', (each) => each !== doc && currentOf(each) && isShut(each));
-  const [from, isReplacing] = [currentOf(source), turn.flag()];
-  const copy = { data: from.data, tag: from.tag, metadata: isReplacing ? metadata : from.metadata };
+  const older = turn.flag() && source.$versions.findLast((each) => each.id && each.data);
+  const [from, isReplacing, tag] = [older || currentOf(source), turn.flag(), turn.flag() && turn.name()];
+  const copy = {
+    data: from.data,
+    tag: tag || from.tag,
+    metadata: isReplacing ? metadata : from.metadata,
+    isMultipart: from.isMultipart,
+  };
   return write(turn, doc, copy, {
     headers: {
       ...headers,
-      'x-amz-copy-source': source.id,
+      ...(tag && { 'x-amz-tagging-directive': 'REPLACE', 'x-amz-tagging': `k=${tag}` }),
+      'x-amz-copy-source': older ? `${source.id}?versionId=${older.id}` : source.id,
       'x-amz-metadata-directive': isReplacing ? 'REPLACE' : 'COPY',
     },
   });
@@ -90,9 +113,11 @@ const put = (turn, doc) => {
 const remove = (turn, doc) => {
   const version = doc.$versions.length > 0 && turn.random.chance(0.7) && turn.random.pick(doc.$versions);
   if (!version?.id) return doc.$versions.length < 4 && { effect: writing(turn, doc) };
+  const bypasses = isLocked(version) && turn.flag();
   return {
     query: `versionId=${version.id}`,
-    refused: isLocked(version),
+    headers: bypasses ? { 'x-amz-bypass-governance-retention': 'true' } : {},
+    refused: bypasses ? version.isHeld || version.mode === 'COMPLIANCE' : isLocked(version),
     effect: () => Object.assign(doc, { $versions: doc.$versions.filter((each) => each !== version) }),
   };
 };
@@ -168,18 +193,16 @@ const s3Actions = {
     refused: !bucket['object-lock'],
     sets: { isHeld: !isHeld },
   })),
-  'PUT:object?retention': onCurrent(
-    ({ cloud, flag }, { isRetained }, bucket) => {
-      const isShorter = isRetained && flag();
-      const until = new Date(epochMs + cloud.world.nowMs() + (isShorter ? dayMs : 2 * dayMs)).toISOString();
-      return {
-        body: `<Retention><Mode>COMPLIANCE</Mode><RetainUntilDate>${until}</RetainUntilDate></Retention>`,
-        refused: !bucket['object-lock'] || isShorter,
-        sets: { isRetained: true },
-      };
-    },
-    { weight: 0.5 },
-  ),
+  'PUT:object?retention': onCurrent(({ cloud, flag, random }, { mode: old }, bucket) => {
+    const isShorter = old && flag();
+    const mode = (old === 'GOVERNANCE' && old) || random.pick(['COMPLIANCE', 'GOVERNANCE']);
+    const until = new Date(epochMs + cloud.world.nowMs() + (isShorter ? dayMs : 2 * dayMs)).toISOString();
+    return {
+      body: `<Retention><Mode>${mode}</Mode><RetainUntilDate>${until}</RetainUntilDate></Retention>`,
+      refused: !bucket['object-lock'] || isShorter || (old && mode !== old),
+      sets: { mode },
+    };
+  }),
   'POST:object?uploads': on('object', (turn, doc) => {
     const metadata = newEntries(turn);
     return (
@@ -193,10 +216,14 @@ const s3Actions = {
   }),
   'PUT:object?uploadId': withUpload(
     (turn, doc) => {
-      const data = newData(turn);
+      const source = turn.flag() && turn.pick('object', (each) => currentOf(each) && isShut(each));
+      const data = source ? currentOf(source).data.slice(1, 19) : newData(turn);
       return {
         query: 'partNumber=1',
-        body: data,
+        ...(source
+          ? { headers: { 'x-amz-copy-source': source.id, 'x-amz-copy-source-range': 'bytes=1-18' } }
+          : { body: data }),
+        refused: source && currentOf(source).data.length < 19,
         may: /quota/i,
         effect: () => Object.assign(doc.$upload, { data }),
       };
@@ -206,11 +233,16 @@ const s3Actions = {
   'POST:object?uploadId': withUpload(
     (turn, doc) =>
       !hasQuota(bucketOf(turn.model, doc)) &&
-      write(turn, doc, doc.$upload, {
-        body: `<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>"${digest(doc.$upload.data ?? '')}"</ETag></Part></CompleteMultipartUpload>`,
-        refused: !doc.$upload.data,
-        effect: () => Object.assign(doc, { upload: null }),
-      }),
+      write(
+        turn,
+        doc,
+        { ...doc.$upload, isMultipart: true },
+        {
+          body: `<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>"${digest(doc.$upload.data ?? '')}"</ETag></Part></CompleteMultipartUpload>`,
+          refused: !doc.$upload.data,
+          effect: () => Object.assign(doc, { upload: null }),
+        },
+      ),
     { weight: 2 },
   ),
   'DELETE:object?uploadId': withUpload(
@@ -222,18 +254,21 @@ const s3Actions = {
 const swiftActions = {
   putObject: on('object', (turn, doc) => {
     const [metadata, data] = [newEntries(turn), newData(turn)];
-    return write(
-      turn,
-      doc,
-      { data, metadata },
-      { ids: swiftIds(doc), body: data, headers: prefixed('x-object-meta-', metadata) },
-    );
+    const [isWrong, mustBeNew] = [0.15, 0.2].map((share) => !turn.isPreparing && turn.random.chance(share));
+    const headers = {
+      ...prefixed('x-object-meta-', metadata),
+      etag: digest(isWrong ? '' : data),
+      ...(mustBeNew && { 'if-none-match': '*' }),
+    };
+    const refused = isWrong || (mustBeNew && currentOf(doc));
+    return write(turn, doc, { data, metadata }, { ids: swiftIds(doc), body: data, headers, refused });
   }),
   copyObject: on('object', (turn, doc) => {
     const source = turn.pick('object', (each) => each !== doc && isShut(each));
-    const [from, entries] = [currentOf(source), newEntries(turn)];
+    const [from, entries, isFresh] = [currentOf(source), newEntries(turn), turn.random.chance(0.3)];
     const headers = {
       destination: doc.id,
+      'x-fresh-metadata': String(isFresh),
       'destination-account': accountOf(doc.$project),
       ...prefixed('x-object-meta-', entries),
     };
@@ -243,7 +278,8 @@ const swiftActions = {
       {
         data: from?.data,
         tag: from?.tag,
-        metadata: { ...from?.metadata, ...entries },
+        isMultipart: from?.isMultipart,
+        metadata: { ...(!isFresh && from?.metadata), ...entries },
       },
       { ids: swiftIds(source), headers, refused: !from },
     );
@@ -266,6 +302,9 @@ const swiftActions = {
 
 export const objects: Area = {
   kinds: { object },
-  probe: checkListing,
+  async probe(turn) {
+    await checkListing(turn);
+    await checkObjectReads(turn);
+  },
   actions: { ...inApi('s3 ', s3Actions), ...inApi('object ', swiftActions) },
 };

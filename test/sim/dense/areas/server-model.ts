@@ -3,6 +3,7 @@ import { compute as api } from '../../whole/tenants.ts';
 import { newEntries } from '../action.ts';
 import { any, differs, like } from '../compare.ts';
 import { volumesOf } from '../disks.ts';
+import { tagQueries } from '../reads.ts';
 import { isBootable } from './images.ts';
 import { hasSubnet, isFree, newPort } from './network-model.ts';
 import { pointsAt } from './points.ts';
@@ -49,6 +50,12 @@ export const server = {
   weight: 3,
   leadIn,
   filters: ['name', 'status'],
+  queries: (doc) => ({
+    ...tagQueries,
+    [`locked=${doc.locked}`]: ({ locked }) => locked === doc.locked,
+    ...(doc.image && { [`image=${doc.image.id}`]: ({ image }) => image.id === doc.image.id }),
+    ...(doc.key_name && { [`key_name=${doc.key_name}`]: ({ key_name }) => key_name === doc.key_name }),
+  }),
   isBusy: (doc) => doc['OS-EXT-STS:task_state'],
   ignored: [
     'hostId',
@@ -111,6 +118,11 @@ export const create = (turn) => {
       volume_size: 1,
       delete_on_termination: turn.flag(),
     };
+  const data = !isPlain(0.7) && turn.pick('volume');
+  const mappings = [
+    ...(root ? [root] : []),
+    ...(data ? [{ source_type: 'volume', destination_type: 'volume', uuid: data.id, boot_index: -1 }] : []),
+  ];
   const shown = {
     name: turn.name(),
     ...turn.some({ description: turn.name(), metadata: newEntries(turn), tags: ['red'] }),
@@ -121,7 +133,8 @@ export const create = (turn) => {
   const fields = {
     ...shown,
     flavorRef: flavor.id,
-    ...(root ? { block_device_mapping_v2: [root] } : { imageRef: image.id }),
+    ...(mappings.length > 0 && { block_device_mapping_v2: mappings }),
+    ...(!root && { imageRef: image.id }),
     networks: [port ? { port: port.id } : { uuid: network.id }],
     ...(group && { security_groups: [{ name: group.id }] }),
     ...(script && { config_drive: true, user_data: btoa(`#!/bin/sh\necho ${script}\n`) }),
@@ -130,7 +143,10 @@ export const create = (turn) => {
     !isFull && {
       body: { server: fields, ...(peers && { 'os:scheduler_hints': { group: peers.id } }) },
       refused:
-        image.status !== 'active' || (!root && image.min_disk > flavor.disk) || image.min_ram > flavor.ram,
+        (data && data.status !== 'available') ||
+        image.status !== 'active' ||
+        (!root && image.min_disk > flavor.disk) ||
+        image.min_ram > flavor.ram,
       shows: {
         ...shown,
         status: 'ACTIVE',
@@ -145,6 +161,7 @@ export const create = (turn) => {
       effect(made) {
         if (port) plug(port, made);
         else addPort(turn, made, network, group && { security_groups: [group.id] });
+        if (data) Object.assign(data, attachedTo(made, false), { $isRootOf: undefined });
         if (root)
           model.add('volume', {
             ...attachedTo(made, root.delete_on_termination),

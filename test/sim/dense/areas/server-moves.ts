@@ -30,7 +30,12 @@ const rebuild = (turn, server) => {
   const mayBeSame = turn.random.chance(0.3);
   const image = turn.use('image', (each) => isBootable(each) && (mayBeSame || each.id !== server.image?.id));
   const root = rootVolumeOf(turn.model, server);
-  const fields = turn.some({ name: turn.name(), description: turn.name(), metadata: newEntries(turn) });
+  const fields = turn.some({
+    name: turn.name(),
+    description: turn.name(),
+    metadata: newEntries(turn),
+    key_name: () => (turn.flag() ? null : turn.own('keyPair').id),
+  });
   return {
     value: { imageRef: image.id, ...fields },
     refused:

@@ -236,8 +236,8 @@ const recordActions = {
   ),
   createExternalEvents: on(
     'server',
-    (_turn, doc) =>
-      doc[hostField] && { body: { events: [{ server_uuid: doc.id, name: 'network-changed' }] } },
+    ({ alien }, doc) =>
+      !alien && doc[hostField] && { body: { events: [{ server_uuid: doc.id, name: 'network-changed' }] } },
     { weight: 0.1 },
   ),
   ...unsupported(
@@ -268,7 +268,23 @@ const quotas = quotaArea(
   { instances: 'server', cores: 'server', ram: 'server', server_groups: 'serverGroup' },
 );
 
+/** The tenant's own view of its quotas. */
+const checkLimits = async ({ model, tenant, random, judge }) => {
+  if (!random.chance(0.2)) return;
+  const { limits, used } = model.get('computeQuota', tenant.id);
+  const wanted = {
+    maxTotalInstances: limits.instances,
+    maxTotalCores: limits.cores,
+    maxTotalRAMSize: limits.ram,
+    totalInstancesUsed: used.instances,
+    totalCoresUsed: used.cores,
+    totalRAMUsed: used.ram,
+  };
+  judge(differs('the limits', wanted, (await tenant.read(`${api}/limits`)).limits.absolute));
+};
+
 export const servers: Area = {
+  probe: checkLimits,
   kinds: { server, ...quotas.kinds },
   actions: inApi('compute ', { ...recordActions, ...stateActions, ...deviceActions, ...quotas.actions }),
   laws: [machinesMatch, ...quotas.laws],

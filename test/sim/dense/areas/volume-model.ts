@@ -24,6 +24,7 @@ const cinder = (plural: string, projectField: string, more) => ({
 export const kinds = {
   volume: cinder('volumes', 'os-vol-tenant-attr:tenant_id', {
     max: 4,
+    filters: ['name', 'status', 'bootable'],
     weight: 2,
     refs: { volume_type_id: ['volumeType', 'refuse'] },
     details: { timeline: pointsAt('volumes') },
@@ -37,10 +38,12 @@ export const kinds = {
   }),
   snapshot: cinder('snapshots', 'os-extended-snapshot-attributes:project_id', {
     max: 3,
+    filters: ['name', 'status', 'volume_id'],
     refs: { $type: ['volumeType', 'refuse'] },
   }),
   backup: cinder('backups', 'os-backup-project-attr:project_id', {
     max: 3,
+    filters: ['name', 'status', 'volume_id'],
     refs: { $parent: ['backup', 'refuse'] },
     derived: { has_dependent_backups: ({ id }, model) => model.where('backup', '$parent', id).length > 0 },
   }),
