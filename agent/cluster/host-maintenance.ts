@@ -73,7 +73,9 @@ export const whyUnwell = async (
   looks: number,
 ): Promise<string | undefined> => {
   for (let look = 1; ; look++) {
-    const { details = [] } = await parts.askHealth();
+    // A host that only fails to start servers holds its replicas as well as any.
+    const details =
+      (await parts.askHealth()).details?.filter(({ reason }) => reason !== 'STARTS_FAILING') ?? [];
     const { members: owners } = parts.layout.describe();
     // The others have replaced the replicas of a host that has left the layout.
     const isOtherOwner = ({ subject: { id } }: Finding): boolean =>

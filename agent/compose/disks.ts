@@ -54,6 +54,7 @@ export const openVolumeDisks = async (core: Core): Promise<OpenDisks> => {
     details: (): Details => ({ ...detailsOf(core), links: linkDetails() }),
   });
   core.closing('disks', disks.stop);
+  core.selfCheck.watch('disks', disks.checkProcesses);
   core.addHealthCheck(() => nativeAdvice(core));
   // A drained host counts as free only once the logs have left it too.
   ring.addSyncer({

@@ -37,6 +37,12 @@ export const buildAttemptsMax = 12;
 /** Times that a machine whose process vanished is started again within `restartWindowMs`. */
 export const restartsMax = 3;
 export const restartWindowMs = 10 * minuteMs;
+/** Hosts that try to start a server before the fault is taken for its own: Nova's `max_attempts`. */
+export const startHostsMax = 3;
+/** A start that takes longer makes its host try whether it can start any machine, and again at this period. */
+export const [slowStartMs, slowStartPeriodMs] = [10 * secondMs, minuteMs];
+/** Health names a server that is not in ERROR once it has failed to start for this long. */
+export const downNamedMs = 20 * secondMs;
 
 /** An attach or detach that is still failing after this is rolled back. The guest may have had to boot first. */
 export const deviceGiveUpMs = 100 * secondMs;
@@ -46,6 +52,8 @@ export const taskGiveUpMs = 10 * minuteMs;
 // --- requests between hosts ---
 /** The target decides from its own disk. It may be overloaded and still be the only host with room. */
 export const claimTimeoutMs = 20 * secondMs;
+/** A claim waits this long for a trial start, so that the refusal arrives in time. */
+export const claimTrialMs = 15 * secondMs;
 export const consoleTimeoutMs = 10 * secondMs;
 /** Hosts asked for room, best first, before a server is told that there is none. */
 export const candidatesMax = 32;
@@ -106,6 +114,8 @@ export const sweepPace = { perPassMin: 64, passesMax: 10 };
 export const abandonedAfterMs = 2 * minuteMs;
 /** The same while a live agent creates the server's volumes, which may have to convert an image. */
 export const volumesAbandonedAfterMs = hourMs;
+/** A host begins a build within a second, or at its next look. */
+export const unbegunBuildMs = 25 * secondMs;
 /** A server group forgets a reserved host that its server never got: much longer than any placement takes. */
 export const reservationGraceMs = 10 * minuteMs;
 

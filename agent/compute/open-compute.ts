@@ -8,6 +8,7 @@ import type { Disks } from '../disk/port.ts';
 import type { Fabric } from '../fabric/port.ts';
 import type { Sagas } from '../flow/port.ts';
 import type { Authenticate, Http } from '../http/port.ts';
+import { driverNameOf } from '../hypervisor/kinds.ts';
 import type { RegistrySettings } from '../hypervisor/registry.ts';
 import type { Images } from '../image/port.ts';
 import type { Journal } from '../journal/port.ts';
@@ -62,6 +63,7 @@ import { serveLoadReport } from './load/load-reports.ts';
 import { openRebalancer } from './load/rebalancer.ts';
 import { whyNoSpareRoom } from './load/spare-room.ts';
 import { surveyRoom } from './load/stranded.ts';
+import { refusalText } from './machine/host-fault.ts';
 import { openMetadataService } from './metadata/service.ts';
 import { openHostUpkeep } from './move/host-upkeep.ts';
 import { openDisplaced } from './move/returns.ts';
@@ -201,10 +203,14 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
   const consoles = openConsoles(shared, hypervisor);
   const usage = startServerUsage({ runtime, rpc, claims }, hypervisor);
   const vitals = (): ComputeVitals => {
-    const sickness = parts.selfCheck?.sickness();
+    const well = vitalsOf(claims, ownRoom(), hypervisor, capacity, system.gauges);
+    const refusal = parts.selfCheck?.refusal();
+    if (!refusal) return well;
     // Older hosts go by this alone, when they place a server.
-    const refusal = sickness && { hypervisors: [], computeRefusal: `The host cannot ${sickness.action}` };
-    return { ...vitalsOf(claims, ownRoom(), hypervisor, capacity, system.gauges), ...refusal };
+    const hypervisors = parts.selfCheck?.sickness()
+      ? []
+      : well.hypervisors.filter((name) => driverNameOf(name) !== 'qemu');
+    return { ...well, hypervisors, computeRefusal: refusalText(parts, refusal) };
   };
   const { servers, moves } = host;
   const meter = startLoadMeter({
@@ -233,7 +239,7 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
   return {
     bootstrap: () => flavorUses.bootstrap(),
     start() {
-      sweeper ??= startSweeper(shared);
+      sweeper ??= startSweeper({ ...shared, buildElsewhere: host.buildElsewhere });
       shared.maintenance.start();
       cpus.start();
       host.start();

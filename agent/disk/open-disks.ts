@@ -52,6 +52,8 @@ export interface OpenDisks extends Disks, WaitingLogs {
   moveLogs(signal: AbortSignal): Promise<void>;
   /** As after an upgrade: one at a time, and each after its logs are compacted. */
   replaceProcesses(): Promise<void>;
+  /** Throws while a disk process that was needed cannot start. */
+  checkProcesses(): Promise<void>;
   /** By project. It reads the record of every disk. */
   storedBytes(signal: AbortSignal): Promise<Map<string, number>>;
   /** The disk processes keep serving. */
@@ -112,6 +114,7 @@ export const openDisks = async (
     exports: processes.exports,
     onChange: processes.onChange,
     moveLogs: processes.moveLogs,
+    checkProcesses: processes.check,
     replaceProcesses: () => processes.replace(),
     problems: () => [
       ...exportFindings(processes.exports()),

@@ -46,7 +46,7 @@ export const openFabric = async (
   const { runtime, source, members } = parts;
   const { self } = members;
   const kernel = system.openKernel(settings.directory);
-  const { state, save } = await openState(runtime.log, settings.directory, system.files);
+  const { state, save, distrust } = await openState(runtime.log, settings.directory, system.files);
   if (!(await kernel.isBuilt())) forgetBalancers(state, self);
   const encryption = openHostEncryption(state, members, settings);
   const follower = openFollower(
@@ -271,6 +271,15 @@ export const openFabric = async (
       await source.setPlugged(plug, self, false);
     },
     fence: fence.renew,
+    async check() {
+      const probed = await system.probeKernel();
+      if ('refusal' in probed) throw new Error(probed.refusal);
+      distrust();
+      await store();
+      keepSwitchUntilMs = runtime.clock.monotonicMs() + switchGraceMs;
+      const { failures } = await apply();
+      if (failures.has('the switch')) throw new Error(failures.get('the switch'));
+    },
     serveMetadata: services.serveMetadata,
     probe: services.probe,
     audit: () => audit(),

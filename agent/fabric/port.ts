@@ -49,6 +49,8 @@ export interface Fabric {
    * Each call replaces the last, so `fence([], 0)` lifts the fence. The ports need not be plugged yet.
    */
   fence(portIds: readonly string[], remainingMs: number): Promise<void>;
+  /** Throws unless this host can build its switch, and run the programs that a port needs. */
+  check(): Promise<void>;
   serveMetadata(handler: MetadataHandler): void;
   /** Whether the guest of a plugged port answers ARP or on a TCP port, whatever its security groups. Throws if it cannot ask. */
   probe(portId: string, what: number | 'arp'): Promise<boolean>;

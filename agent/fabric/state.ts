@@ -66,7 +66,7 @@ export const openState = async (
   log: Log,
   directory: string,
   files: Pick<Files, 'read' | 'write'> = systemFiles,
-): Promise<{ readonly state: FabricState; save(): Promise<void> }> => {
+): Promise<{ readonly state: FabricState; save(): Promise<void>; distrust(): void }> => {
   const file = join(directory, 'network.json');
   let state = emptyState();
   let isDamaged = false;
@@ -83,6 +83,10 @@ export const openState = async (
   let saved = isDamaged ? undefined : encodeCheckedJson(state);
   return {
     state,
+    /** The next save writes, even if nothing has changed. */
+    distrust() {
+      saved = undefined;
+    },
     async save() {
       const text = encodeCheckedJson(state);
       if (text !== saved) await files.write(file, text, { mode: 0o600 });

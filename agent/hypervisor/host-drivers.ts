@@ -63,6 +63,8 @@ export const combineDrivers = async (drivers: Drivers, guard: Guard): Promise<Hy
       await ownerOf(id).destroy(id);
       owners.delete(id);
     },
+    checkPrograms: async () => drivers.get('qemu')?.checkPrograms?.(),
+    tryStart: async () => drivers.get('qemu')?.tryStart?.(),
     sshPort: async (id) => ownerOf(id).sshPort?.(id),
     readFirmware: async (id, store) => ownerOf(id).readFirmware?.(id, store),
     writeFirmware: async (id, store, bytes) => ownerOf(id).writeFirmware?.(id, store, bytes),

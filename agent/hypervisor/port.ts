@@ -312,10 +312,17 @@ export interface OptionalParts
 
 export interface MachineDriver extends DriverCore, Partial<OptionalParts> {
   readonly guard?: Guard;
+  /** Throws unless its programs run. Cheap. */
+  checkPrograms?(): Promise<void>;
+  /** Defines, starts and removes a small machine that nothing is wrong with. Throws what that throws. One call at a time. */
+  tryStart?(): Promise<void>;
 }
 
 /** A driver with every part, as QEMU's is. The drivers of a host together look like one to its reconciler. */
-export interface Hypervisor extends DriverCore, OptionalParts {
+export interface Hypervisor
+  extends DriverCore,
+    OptionalParts,
+    Pick<MachineDriver, 'checkPrograms' | 'tryStart'> {
   readonly guard: Guard;
   /** The drivers that it combines. */
   readonly drivers?: ReadonlyMap<DriverName, MachineDriver>;

@@ -5,33 +5,66 @@
  *   well ── fails for 8 s, or gets no answer for 20 s ──> sick ── passes five times in a row ──> well
  *
  * Rounds are counted, not time, so a stall of the whole agent is no sickness. Nor is a full disk, which has its own rules.
+ *
+ * Some abilities are needed only to start servers. A host that lacks one takes no new servers, and keeps all its other work.
  */
 import { type CheckResult, hostFinding } from '../../proto/finding.ts';
-import { secondMs } from '../../proto/units.ts';
+import { minuteMs, secondMs } from '../../proto/units.ts';
 import { isDiskFull } from '../base/disk-full.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import { type Reconciler, startReconciler } from '../runtime/reconciler.ts';
 
+interface Rule {
+  readonly action: string;
+  readonly neededFor: keyof typeof paces;
+  readonly periodMs: number;
+  /** It is tried only for `tryStart`, and from a failure until it works again. */
+  readonly isOnDemand?: true;
+  /** It writes to memory, for which the rules of full disks do nothing. */
+  readonly failsWhenFull?: true;
+}
+
 /** Starting a program costs a fork of the agent, so it is tried less often. */
 const abilities = {
-  store: { action: 'write its metadata', periodMs: 5 * secondMs },
-  files: { action: 'write files', periodMs: 15 * secondMs },
-  programs: { action: 'start programs', periodMs: 15 * secondMs },
-  permits: { action: 'renew the permits of its servers', periodMs: 5 * secondMs },
-} as const;
+  store: { action: 'write its metadata', neededFor: 'all', periodMs: 5 * secondMs },
+  files: { action: 'write files', neededFor: 'all', periodMs: 15 * secondMs },
+  programs: { action: 'start programs', neededFor: 'all', periodMs: 15 * secondMs },
+  permits: {
+    action: 'renew the permits of its servers',
+    neededFor: 'all',
+    periodMs: 5 * secondMs,
+    failsWhenFull: true,
+  },
+  disks: { action: 'serve disks', neededFor: 'starts', periodMs: 5 * secondMs },
+  hypervisor: { action: 'run the programs of its servers', neededFor: 'starts', periodMs: minuteMs },
+  machines: { action: 'start servers', neededFor: 'starts', periodMs: minuteMs, isOnDemand: true },
+} as const satisfies Record<string, Rule>;
 
 type Ability = keyof typeof abilities;
 
-const roundMs = 2 * secondMs;
-/** A busy disk can take seconds, so silence is borne longer than errors. CockroachDB also gives a stalled disk 20 s. */
-const roundsMax = { failed: 5, silent: 10 };
-/** A host that fails now and then must not get its servers back in between. */
-const passesToRecover = 5;
+/**
+ * A busy disk can take seconds, so silence is borne longer than errors. CockroachDB also gives a stalled disk 20 s, and a
+ * machine has 30 s to start. A host that fails now and then must not get its servers back in between.
+ */
+const paces = {
+  all: {
+    roundMs: 2 * secondMs,
+    retryMs: 2 * secondMs,
+    roundsMax: { failed: 5, silent: 10 },
+    passesToRecover: 5,
+  },
+  starts: {
+    roundMs: 30 * secondMs,
+    retryMs: 5 * secondMs,
+    roundsMax: { failed: 3, silent: 2 },
+    passesToRecover: 2,
+  },
+} as const;
 
 /** A busy host or disk is slow at times. A slow disk has not one quick write among so many. */
 const timedAttempts = 12;
 
-interface Sickness {
+export interface Sickness {
   readonly ability: Ability;
   /** Follows "cannot". */
   readonly action: string;
@@ -42,9 +75,14 @@ interface Sickness {
 export interface SelfCheck {
   /** `attempt` rejects or hangs while the host lacks the ability. One attempt runs at a time. */
   watch(ability: Ability, attempt: () => Promise<unknown>): void;
+  /** What keeps the host from all its work. */
   sickness(): Sickness | undefined;
-  /** Tries everything now. For a caller that has failed, and must know whether the host is to blame. */
+  /** What keeps it from starting servers: that, or a lesser fault. */
+  refusal(): Sickness | undefined;
+  /** Tries now what all work needs. For a caller that has failed, and must know whether the host is to blame. */
   passes(): Promise<boolean>;
+  /** Tries now what only a start needs, and resolves with the refusal. One failure is enough for that. */
+  tryStart(): Promise<Sickness | undefined>;
   /** The fastest of the last minute's synced writes to the store. Undefined until there are enough. */
   writeMs(): number | undefined;
   findings(): CheckResult[];
@@ -57,14 +95,17 @@ interface Watch extends Reconciler {
   readonly ability: Ability;
   readonly timesMs: readonly number[];
   round(): Promise<Outcome>;
+  /** One round, whose failure counts at once. */
+  decide(): Promise<void>;
   sickness(): Sickness | undefined;
 }
 
-const outcomeOf = async (attempt: () => Promise<unknown>): Promise<Outcome> => {
+const outcomeOf = async (attempt: () => Promise<unknown>, { failsWhenFull }: Rule): Promise<Outcome> => {
   try {
     await attempt();
   } catch (error) {
-    if (!isDiskFull(error)) return { is: 'failed', why: error instanceof Error ? error.message : `${error}` };
+    if (failsWhenFull || !isDiskFull(error))
+      return { is: 'failed', why: error instanceof Error ? error.message : `${error}` };
   }
   return { is: 'passed' };
 };
@@ -75,11 +116,14 @@ const startWatch = (
   attempt: () => Promise<unknown>,
   changed: () => void,
 ): Watch => {
-  const { action, periodMs } = abilities[ability];
+  const rule: Rule = abilities[ability];
+  const { action, periodMs } = rule;
+  const { roundMs, retryMs, roundsMax, passesToRecover } = paces[rule.neededFor];
   let isPending = false;
   let sickness: Sickness | undefined;
   let [badRounds, passes] = [0, 0];
   const timesMs: number[] = [];
+  const stopping = new AbortController();
   const waiters = new Set<(outcome: Outcome) => void>();
 
   const round = (signal?: AbortSignal): Promise<Outcome> =>
@@ -97,38 +141,52 @@ const startWatch = (
       if (isPending) return;
       isPending = true;
       const startMs = runtime.clock.monotonicMs();
-      void outcomeOf(attempt).then((outcome) => {
+      void outcomeOf(attempt, rule).then((outcome) => {
         isPending = false;
         if (timesMs.push(runtime.clock.monotonicMs() - startMs) > timedAttempts) timesMs.shift();
         for (const waiter of waiters) waiter(outcome);
       });
     });
 
+  const fallSick = (why: string): void => {
+    if (!sickness) runtime.log.error(`this host cannot ${action}`, { why });
+    sickness = { ability, action, why };
+    passes = 0;
+    changed();
+  };
+
   const reconcile = async (signal: AbortSignal): Promise<number> => {
+    if (rule.isOnDemand && !sickness) return periodMs;
     const outcome = await round(signal);
     signal.throwIfAborted();
     if (outcome.is === 'passed') {
       badRounds = 0;
       if (!sickness) return periodMs;
-      if (++passes < passesToRecover) return roundMs;
+      if (++passes < passesToRecover) return retryMs;
       runtime.log.info(`this host can ${action} again`);
       sickness = undefined;
       changed();
       return periodMs;
     }
-    const isSick = ++badRounds >= roundsMax[outcome.is];
-    if (isSick || outcome.is === 'failed') passes = 0;
-    if (isSick && !sickness) runtime.log.error(`this host cannot ${action}`, { why: outcome.why });
-    if (isSick) {
-      sickness = { ability, action, why: outcome.why };
-      changed();
-    }
-    return outcome.is === 'failed' ? roundMs : 0;
+    if (outcome.is === 'failed') passes = 0;
+    if (++badRounds >= roundsMax[outcome.is]) fallSick(outcome.why);
+    return outcome.is === 'failed' ? retryMs : 0;
   };
 
   const settings = { name: 'self-check', periodMs, firstAfterMs: periodMs };
+  const reconciler = startReconciler({ runtime, reconcile }, settings);
   return {
-    ...startReconciler({ runtime, reconcile }, settings),
+    ...reconciler,
+    async decide() {
+      const outcome = await round(stopping.signal);
+      if (outcome.is === 'passed' || stopping.signal.aborted) return;
+      fallSick(outcome.why);
+      reconciler.poke();
+    },
+    stop() {
+      stopping.abort();
+      return reconciler.stop();
+    },
     ability,
     timesMs,
     round,
@@ -138,23 +196,33 @@ const startWatch = (
 
 export const openSelfCheck = (runtime: Runtime, members: { setUnfit(isUnfit: boolean): void }): SelfCheck => {
   const watches: Watch[] = [];
-  const sickness = (): Sickness | undefined => watches.find((watch) => watch.sickness())?.sickness();
+  const neededFor = (work: Rule['neededFor']): Watch[] =>
+    watches.filter(({ ability }) => abilities[ability].neededFor === work);
+  const firstOf = (some: Watch[]): Sickness | undefined => some.find((watch) => watch.sickness())?.sickness();
+  const sickness = (): Sickness | undefined => firstOf(neededFor('all'));
+  const refusal = (): Sickness | undefined => sickness() ?? firstOf(neededFor('starts'));
   const tell = (): void => members.setUnfit(sickness() !== undefined);
   return {
     sickness,
+    refusal,
     watch: (ability, attempt) => void watches.push(startWatch(runtime, ability, attempt, tell)),
     async passes() {
-      const outcomes = await Promise.all(watches.map((watch) => watch.round()));
+      const outcomes = await Promise.all(neededFor('all').map((watch) => watch.round()));
       return !sickness() && outcomes.every(({ is }) => is === 'passed');
+    },
+    async tryStart() {
+      if (!refusal()) await Promise.all(neededFor('starts').map((watch) => watch.decide()));
+      return refusal();
     },
     writeMs() {
       const { timesMs = [] } = watches.find(({ ability }) => ability === 'store') ?? {};
       return timesMs.length === timedAttempts ? Math.min(...timesMs) : undefined;
     },
     findings() {
-      const found = sickness();
-      const kind = found?.ability === 'store' ? 'METADATA_UNWRITABLE' : 'HOST_SICK';
-      return found ? [hostFinding(kind, `It cannot ${found.action}: ${found.why}`)] : [];
+      const found = refusal();
+      if (!found) return [];
+      const kind = found.ability === 'store' ? 'METADATA_UNWRITABLE' : 'HOST_SICK';
+      return [hostFinding(sickness() ? kind : 'STARTS_FAILING', `It cannot ${found.action}: ${found.why}`)];
     },
     async stop() {
       await Promise.all(watches.map((watch) => watch.stop()));

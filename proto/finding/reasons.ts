@@ -22,6 +22,14 @@ const replaceCertificate =
 const startHostsAndFree = 'Start the hosts that are down, and check that the cluster has free space.';
 
 export const reasonTable = {
+  STARTS_FAILING: under('HOST_SICK')(
+    'A host cannot start servers. Those that run go on, and the others start on other hosts',
+    'Repair the cause that the finding names, and see "shoal doctor" on the host. It takes servers again by itself.',
+  ),
+  PERMITS_UNWRITABLE: under('SERVERS_FROZEN')(
+    'A host cannot write the permits of its servers, and has frozen them',
+    'Make room in /run on the host, or in /dev/shm for an agent without root. The servers resume by themselves.',
+  ),
   METADATA_UNWRITABLE: under('HOST_SICK')(
     'A host cannot write its metadata, so it counts for no quorum',
     "Read the kernel's log on the host. Repair its file system and reboot it, or replace its disk.",

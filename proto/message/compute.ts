@@ -22,6 +22,8 @@ const Claim = Type.Object({
   ...size,
   driver: Type.Optional(Driver),
   devices: Type.Optional(Type.Array(Text)),
+  /** The host first proves that it can start a machine. An older one does not. */
+  triesStart: Type.Optional(Type.Boolean()),
 });
 
 const Traffic = Type.Object({ bytes: Figure, packets: Figure, errors: Figure, dropped: Figure });

@@ -90,6 +90,7 @@ const skippableTime = () => {
 };
 
 const fakeFabric = () => ({
+  check: async () => {},
   plug: async ({ id }) => ({ linkName: id }),
   unplug: async () => undefined,
   fence: async () => undefined,

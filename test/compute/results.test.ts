@@ -90,16 +90,20 @@ test('results: an action that fails and leaves the server as it was ends with it
   const { api, id, act, failAt } = await setUp(t);
   for (const [step, action] of Object.entries({ twin: liveMigration, suspend: { suspend: null } })) {
     failAt(step);
-    t.is(await act(action), `The action failed, and the server is ACTIVE. No ${step} today`);
+    const where = step === 'twin' ? ' \\(on host \\w\\)' : '';
+    t.regex(
+      await act(action),
+      new RegExp(`^The action failed, and the server is ACTIVE. No ${step} today${where}$`),
+    );
   }
   failAt(undefined);
   t.is(await act(liveMigration), 'done');
   t.deepEqual(
-    (await historyOf(api, id)).map(({ action, reason }) => [action, reason]),
+    (await historyOf(api, id)).map(({ action, reason }) => [action, reason?.replace(/host \w/, 'host H')]),
     [
       ['live-migration', undefined],
       ['suspend', 'No suspend today'],
-      ['live-migration', 'No twin today'],
+      ['live-migration', 'No twin today (on host H)'],
       ['create', undefined],
     ],
   );
@@ -315,7 +319,8 @@ test('results: a server stays in ERROR if its host comes back before its evacuat
   const { keyValue, directory, hypervisor } = own;
   await cloud.addHost(hosts.a === own ? 'a' : 'b', { keyValue, directory, hypervisor });
   t.regex(await waitFor(evacuating), /ERROR. The host came back/);
-  t.like(await showServer(host, id), { status: 'ERROR', fault: { message: 'No stopped today' } });
+  const message = `No stopped today (on host ${hosts.a === own ? 'a' : 'b'})`;
+  t.like(await showServer(host, id), { status: 'ERROR', fault: { message } });
   failAt(undefined);
   t.is(await act({ reboot: { type: 'HARD' } }), 'done');
 });

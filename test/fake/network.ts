@@ -14,13 +14,22 @@ export const fakeNetwork = (
   const names = (): string[] => kernel.plan?.namespaces.map(({ name }) => name) ?? [];
   const apply = async (plan) => {
     await call('ip');
+    if (plan.namespaces.length > 0) await call('nft');
+    if (plan.namespaces.some(({ dnsmasq }) => dnsmasq)) await call('dnsmasq');
     kernel.plan = plan;
     kernel.onPlan?.();
     return new Map(names().map((name) => [name, { pid: 1, inode: name }]));
   };
   return {
     files,
-    probeKernel: async () => ({ supportsVlan: true }),
+    async probeKernel() {
+      try {
+        for (const program of ['dnsmasq', 'nft', 'ip']) await call(program);
+        return { supportsVlan: true };
+      } catch ({ message }) {
+        return { refusal: message };
+      }
+    },
     openKernel: () => ({
       apply,
       clear: async () => void (await apply({ namespaces: [] })),

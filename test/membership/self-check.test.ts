@@ -91,3 +91,25 @@ test('self-check: a disk counts as slow after a minute without a quick write', a
   await scene.pass(6);
   t.true(scene.check.writeMs() < 50);
 });
+
+test('self-check: a full /run is a sickness', async (t) => {
+  const scene = openScene(async () => {});
+  scene.check.watch('permits', failWith('ENOSPC'));
+  t.true(await scene.isSickAfter(14));
+});
+
+test('self-check: one failed trial refuses servers until two have worked, and leaves the host its other work', async (t) => {
+  const scene = openScene(async () => {});
+  let [trials, trial] = [0, failWith('no QEMU')];
+  scene.check.watch('machines', () => trial(trials++));
+  await scene.pass(200);
+  t.deepEqual([trials, scene.check.refusal()], [0, undefined]);
+  t.like(await scene.check.tryStart(), { action: 'start servers', why: 'no QEMU' });
+  t.false(await scene.isSickAfter(60));
+  t.like(scene.check.findings(), [{ code: 'HOST_SICK', reason: 'STARTS_FAILING' }]);
+  t.true(await scene.check.passes());
+  const failed = trials;
+  trial = async () => {};
+  await scene.pass(200);
+  t.deepEqual([trials - failed, scene.check.refusal()], [2, undefined]);
+});

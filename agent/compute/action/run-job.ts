@@ -2,11 +2,14 @@
 import { ShoalError } from '../../../proto/error.ts';
 import type { Extent } from '../../disk/port.ts';
 import type { Images } from '../../image/port.ts';
+import type { Members } from '../../membership/port.ts';
+import type { SelfCheck } from '../../membership/self-check.ts';
 import { qcow2Stream } from '../../volume/image/qcow2-stream.ts';
 import type { Volumes } from '../../volume/port.ts';
 import { cleanUpJob, snapshotOf } from '../disk/job-files.ts';
 import { requireHeld } from '../disk/taken-volumes.ts';
 import type { AgentCalls } from '../guest/agent-calls.ts';
+import { refusalText } from '../machine/host-fault.ts';
 import { type DiskParts, exportDisks, releaseExports } from '../machine/machine-disks.ts';
 import { changeServer, isStillHere } from '../record/change-server.ts';
 import { hasLocalDisks, rootOf } from '../record/disks.ts';
@@ -21,6 +24,8 @@ import { bindingOf } from '../server/server-ports.ts';
 import { runHardwareJob } from './hardware-job.ts';
 
 export interface JobParts extends RewindParts {
+  readonly members: Members;
+  readonly selfCheck?: SelfCheck;
   readonly agentCalls: Pick<AgentCalls, 'withFrozen'>;
   readonly images: DiskParts['images'] & Pick<Images, 'find' | 'fill' | 'discard'>;
   readonly volumes: Pick<Volumes, 'recordImage' | 'rewinds'>;
@@ -112,6 +117,9 @@ const suspend: Run<'suspend'> = async ({ hypervisor }, { id }, _job, signal) => 
 const resume: Run<'resume'> = async (parts, server, _job, signal) => {
   const { hypervisor } = parts;
   if ((await hypervisor.definition(server.id))?.epoch === server.epoch) {
+    // A failure of the host must not be taken for one of the memory.
+    const refusal = server.driver ? undefined : await parts.selfCheck?.tryStart();
+    if (refusal) throw new ShoalError('CONFLICT', refusalText(parts, refusal));
     await exportDisks(parts, server);
     await hypervisor.restore(server.id, signal).catch(async (error: unknown) => {
       signal.throwIfAborted();

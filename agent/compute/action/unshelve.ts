@@ -42,7 +42,7 @@ export const unshelve = async (
     taskState: 'unshelving',
   });
   const claim = async (host: string): Promise<void> => {
-    await hosts.claim(host, { serverId: id, projectId, ...roomOf(seen) });
+    await hosts.claim(host, { serverId: id, projectId, ...roomOf(seen), triesStart: true });
     await records.byHost.put(host, id, { projectId });
   };
   const search = { room: roomOf(seen), only: hostId ?? null };

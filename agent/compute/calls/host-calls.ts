@@ -10,6 +10,8 @@ import { computeRpc } from './rpc.ts';
 export interface ClaimRequest extends Room {
   readonly serverId: string;
   readonly projectId: string;
+  /** The host first proves that it can start a machine. */
+  readonly triesStart?: boolean;
 }
 
 export interface HostCalls {

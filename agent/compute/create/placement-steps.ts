@@ -5,7 +5,7 @@ import { asShoalError, hasCode, ShoalError } from '../../../proto/error.ts';
 import type { SagaStep } from '../../flow/port.ts';
 import type { Member } from '../../membership/port.ts';
 import { roomOf } from '../capacity/server-room.ts';
-import { candidatesMax, vitalsPollMs, vitalsWaitMs } from '../limits.ts';
+import { candidatesMax, startHostsMax, vitalsPollMs, vitalsWaitMs } from '../limits.ts';
 import { offerOf } from '../place/offers.ts';
 import { type Placement, type Ranking, rankHosts } from '../place/place.ts';
 import { changeServer } from '../record/change-server.ts';
@@ -115,9 +115,11 @@ export const placementSteps = (parts: CreateParts): SagaStep<CreateState>[] => {
           await markFailed(parts, server, noHostMessage(state.reasons));
           return state;
         }
+        const alternates = state.candidates.filter((other) => other !== host).slice(0, startHostsMax - 1);
         const assigned = await changeServer(records, server, isUnplaced, (current) => ({
           ...current,
           host,
+          ...(alternates.length > 0 && { alternates }),
           epoch: current.epoch + 1,
           taskState: 'spawning',
           updatedAtMs: nowMs(),

@@ -8,7 +8,7 @@ import { isTransient, type ShoalError } from '../../../proto/error.ts';
 import { deadline } from '../../base/deadline.ts';
 import { orAbort } from '../../base/or-abort.ts';
 import { takenVolumesOf, withoutTaken } from '../disk/taken-volumes.ts';
-import type { LeaseHolder } from '../lease/holder.ts';
+import { type LeaseHolder, noTerm } from '../lease/holder.ts';
 import { forcedDetachGraceMs } from '../limits.ts';
 import { type DiskParts, machineExports, releaseExports } from '../machine/machine-disks.ts';
 import { changeServer, isStillHere } from '../record/change-server.ts';
@@ -87,7 +87,12 @@ export const checkCopy = async (
   if (outcome) return outcome;
   if (await isOutdated(parts, server)) return kill(parts, id, 'killing an outdated copy of a server');
   if (await lacksExport(parts, server)) return kill(parts, id, 'killing a server whose disk is not served');
-  if (!needsLease(server)) return 'current';
+  if (!needsLease(server)) {
+    if (parts.hypervisor.guard.permits().machines[id] !== noTerm) return 'current';
+    await kill(parts, id, 'killing a server that no other host has taken');
+    await parts.lease.unguard(id);
+    return 'killed';
+  }
   const leaseTerm = await parts.lease.hold();
   if (server.leaseTerm === leaseTerm) {
     await parts.lease.guard(id, leaseTerm);

@@ -4,6 +4,7 @@ import { minuteMs } from '../../../proto/units.ts';
 import { canCreateCgroups } from '../../base/cgroup.ts';
 import { openRota } from '../../base/rota.ts';
 import type { Members } from '../../membership/port.ts';
+import type { SelfCheck } from '../../membership/self-check.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import { type Reconciler, startReconciler } from '../../runtime/reconciler.ts';
 import { cpuLimitsOf } from '../flavor/cpu-limits.ts';
@@ -26,7 +27,9 @@ interface FindingParts extends Pick<DiskParts, 'disks'> {
   servers(): readonly Server[];
   damaged(): ReadonlyMap<string, string>;
   isHung(serverId: string): boolean;
+  whyDown(server: Server): string | undefined;
   frozenCount(): number;
+  readonly selfCheck?: Pick<SelfCheck, 'sickness'>;
 }
 
 /** Places the servers as a failover would, by what gossip says of the other hosts. */
@@ -36,10 +39,11 @@ const countUnplaceable = ({ members, servers }: FindingParts, rules: RulesByServ
   return findUnplaceable(others, servers().filter(failsOver), rules).length;
 };
 
-const hasRoomForAny = ({ members, servers }: FindingParts, rules: RulesByServer): boolean => {
+const movableOf = ({ members, servers }: FindingParts, rules: RulesByServer): Server[] => {
   const others = members.list().filter(({ hostId }) => hostId !== members.self);
   const stranded = servers().filter(isStranded);
-  return findUnplaceable(others, stranded, rules).length < stranded.length;
+  const unplaceable = new Set(findUnplaceable(others, stranded, rules).map(({ server }) => server));
+  return stranded.filter((server) => !unplaceable.has(server));
 };
 
 const findingsOf = (parts: FindingParts, rules: RulesByServer): CheckResult[] => {
@@ -60,6 +64,12 @@ const findingsOf = (parts: FindingParts, rules: RulesByServer): CheckResult[] =>
     ...[...parts.damaged()].map(([id, why]) =>
       hostFinding('SERVER_DAMAGED', `Server ${id} cannot be managed. ${why}`, { type: 'server', id }),
     ),
+    ...parts.servers().flatMap((server) => {
+      const [{ id, name }, why] = [server, parts.whyDown(server)];
+      return why
+        ? hostFinding('SERVER_DOWN', `Server ${id} does not run. ${why}`, { type: 'server', id, name })
+        : [];
+    }),
     ...hung.map(({ id }) =>
       hostFinding('SERVER_HUNG', `The process of server ${id} is suspended or does not answer`, {
         type: 'server',
@@ -67,7 +77,12 @@ const findingsOf = (parts: FindingParts, rules: RulesByServer): CheckResult[] =>
       }),
     ),
     frozen > 0 &&
-      hostFinding('SERVERS_FROZEN', `It cannot renew its lease, so ${frozen} of its servers are frozen`),
+      (parts.selfCheck?.sickness()?.ability === 'permits'
+        ? hostFinding(
+            'PERMITS_UNWRITABLE',
+            `It cannot renew their permits, so ${frozen} of its servers are frozen`,
+          )
+        : hostFinding('SERVERS_FROZEN', `It cannot renew its lease, so ${frozen} of its servers are frozen`)),
     unplaceable > 0 &&
       hostFinding(
         'FAILOVER_NO_ROOM',
@@ -88,8 +103,8 @@ const unlimitedFindings = (count: number): CheckResult[] =>
 
 interface Findings extends Reconciler {
   findings(): CheckResult[];
-  /** Whether any server would start elsewhere if this host's lease ran out. */
-  canFailOver(): boolean;
+  /** The servers that another host would take if this host's lease ran out. */
+  movable(): Server[];
 }
 
 export const startFindings = (parts: FindingParts): Findings => {
@@ -114,6 +129,6 @@ export const startFindings = (parts: FindingParts): Findings => {
   return {
     ...startReconciler({ runtime, reconcile }, { name: 'failover check', periodMs: rulesPeriodMs }),
     findings: () => [...findingsOf(parts, rules), ...unlimitedFindings(unlimitedCount)],
-    canFailOver: () => hasRoomForAny(parts, rules),
+    movable: () => movableOf(parts, rules),
   };
 };

@@ -4,7 +4,6 @@
  */
 
 import { asShoalError, ShoalError } from '../../../proto/error.ts';
-import type { SelfCheck } from '../../membership/self-check.ts';
 import { noteDeleted } from '../../runtime/deletion.ts';
 import { failJob, type JobParts, runJob } from '../action/run-job.ts';
 import { isSameRoom } from '../capacity/claims.ts';
@@ -18,18 +17,19 @@ import { machineExports, releaseExports } from '../machine/machine-disks.ts';
 import { openMachines } from '../machine/machines.ts';
 import { abort } from '../move/move-record.ts';
 import { type MoveParts, openMoveSteps } from '../move/move-steps.ts';
-import { changeServer, isStillHere } from '../record/change-server.ts';
+import { changeServer, isSameTask } from '../record/change-server.ts';
 import { failsOver } from '../record/disks.ts';
 import { failedInMove } from '../record/move-transitions.ts';
 import { failTask } from '../record/outcomes.ts';
 import type { Server } from '../record/server.ts';
-import { failed } from '../record/server-state.ts';
+import { failed, hostFaultCode } from '../record/server-state.ts';
 import { type PurgeParts, purgeServer } from '../server/purge-server.ts';
 import { releasePorts } from '../server/server-ports.ts';
 import { shouldRetryStep } from './copy-check.ts';
-import type { Step } from './server-plan.ts';
+import { type ExitParts, openExits } from './exits.ts';
+import { isOwnStart, type Step } from './server-plan.ts';
 
-export type KeeperParts = MoveParts & PurgeParts & JobParts & { readonly selfCheck?: SelfCheck };
+export type KeeperParts = MoveParts & PurgeParts & JobParts & ExitParts;
 
 export interface KeeperSteps {
   /** True: look again at once. */
@@ -45,6 +45,7 @@ export const openKeeperSteps = (parts: KeeperParts, self: string): KeeperSteps =
   const log = runtime.log.with({ part: 'keeper' });
   const machines = openMachines(parts);
   const moveSteps = openMoveSteps(parts, machines, self);
+  const exits = openExits(parts);
   const restarts = new Map<string, readonly number[]>();
   const buildFailures = new Map<string, number>();
   /** Server to its task and the request's time: a reboot whose record could not be written is not done again for that. */
@@ -52,12 +53,6 @@ export const openKeeperSteps = (parts: KeeperParts, self: string): KeeperSteps =
   const taskFailures = openTaskFailures(runtime.clock);
   const resumed = new Map<string, number>();
   const nowMs = (): number => runtime.clock.wallMs();
-
-  const isSameTask = (seen: Server) => (server: Server) =>
-    isStillHere(seen)(server) &&
-    server.wanted === seen.wanted &&
-    server.taskState === seen.taskState &&
-    server.tasksEnded === seen.tasksEnded;
 
   /** False if the record has moved on. */
   const change = async (seen: Server, next: (server: Server) => Server): Promise<boolean> =>
@@ -70,6 +65,7 @@ export const openKeeperSteps = (parts: KeeperParts, self: string): KeeperSteps =
       wanted,
       taskState: null,
       fault: null,
+      ...(server.vmState === 'building' && { alternates: undefined, failedStarts: undefined }),
       updatedAtMs: nowMs(),
       launchedAtMs:
         server.launchedAtMs ?? (vmState === 'active' || server.vmState === 'building' ? nowMs() : null),
@@ -89,9 +85,11 @@ export const openKeeperSteps = (parts: KeeperParts, self: string): KeeperSteps =
   const isHostToBlame = async (server: Server): Promise<boolean> =>
     failsOver(server) && !taskFailures.isHopeless(server) && (await parts.selfCheck?.passes()) === false;
 
-  const fail = async (server: Server, why: string): Promise<void> => {
+  const fail = async (server: Server, why: string, code?: number): Promise<void> => {
     await cleanUpJob(parts, server);
-    if (!(await change(server, (current) => ({ ...failedInMove(current, why, nowMs()), job: undefined }))))
+    if (
+      !(await change(server, (current) => ({ ...failedInMove(current, why, nowMs(), code), job: undefined })))
+    )
       return;
     if (server.move) await parts.migrations.end(server.move, 'error', why);
     tell(server, 'server.fail', 'failed', why);
@@ -280,21 +278,22 @@ export const openKeeperSteps = (parts: KeeperParts, self: string): KeeperSteps =
       if (step.do === 'nothing') return;
       // The other parts end the move themselves.
       if (step.do === 'move' && step.part !== 'arrive' && step.part !== 'leave') return;
-      const mayPass = shouldRetryStep(parts, server, error) && !taskFailures.isHopeless(server);
+      const refusal = await exits.blame(step, server, error);
+      const mustLeave = refusal && (step.do === 'build' || failsOver(server));
+      const mayPass = !mustLeave && shouldRetryStep(parts, server, error) && !taskFailures.isHopeless(server);
       // A server that has just lost its host must not wait for the next pass.
       if (mayPass && server.move) parts.lookSoon(server.id);
       if (step.do === 'build') {
         const failures = (buildFailures.get(server.id) ?? 0) + 1;
         buildFailures.set(server.id, failures);
-        if (!mayPass || error.code === 'NO_CAPACITY' || failures >= buildAttemptsMax)
-          await giveUp(server, error.message);
-        return;
-      }
-      if (mayPass || (await isHostToBlame(server))) return;
-      if (step.do === 'job') await failJob(parts, server, step.job, error.message);
-      else if (step.do === 'move' && step.part === 'leave')
-        await abort(parts, server, 'error', error.message);
-      else await fail(server, error.message);
+        if (mayPass && error.code !== 'NO_CAPACITY' && failures < buildAttemptsMax) return;
+      } else if (mayPass || (!refusal && (await isHostToBlame(server)))) return;
+      const why = exits.explain(step, server, error, refusal);
+      if (await exits.passOn(step, server, error, refusal)) return parts.lookSoon(server.id);
+      if (step.do === 'build') return giveUp(server, why);
+      if (step.do === 'job') await failJob(parts, server, step.job, why);
+      else if (step.do === 'move' && step.part === 'leave') await abort(parts, server, 'error', why);
+      else await fail(server, why, refusal && isOwnStart(step, server) ? hostFaultCode : undefined);
       parts.lookSoon(server.id);
     },
   };

@@ -26,9 +26,12 @@ import { isEvacuating } from '../record/move-transitions.ts';
 import { indexPartition } from '../record/records.ts';
 import type { Server } from '../record/server.ts';
 import { checkCopy } from './copy-check.ts';
+import { openDownWatch } from './down-watch.ts';
+import { openExits } from './exits.ts';
 import { openHangWatch } from './hang-watch.ts';
 import { type KeeperParts, openKeeperSteps } from './keeper-steps.ts';
-import { planServer, type Step } from './server-plan.ts';
+import { isOwnStart, planServer, waitsForHold } from './server-plan.ts';
+import { newTending, type Tending } from './tending.ts';
 
 export interface Keeper {
   /** Look at this server now; also when its record just changed and a step for it is under way. */
@@ -45,19 +48,10 @@ export interface Keeper {
   /** Why the last look at a server found damage, by its id. */
   damaged(): ReadonlyMap<string, string>;
   isHung(serverId: string): boolean;
+  /** Undefined if it runs, or need not. */
+  whyDown(server: Server): string | undefined;
   /** Interrupts what may be interrupted and resolves when nothing is under way. Machines run on. */
   stop(): Promise<void>;
-}
-
-/** What is under way for one server. */
-interface Tending {
-  /** Look once more when done. */
-  again: boolean;
-  /** The record that the step in work was planned for. */
-  seen?: Promise<Server | undefined>;
-  /** Ends a step that waits. */
-  interrupt: AbortController;
-  readonly done: Promise<void>;
 }
 
 /** Between looks at a server that is moving or frozen. */
@@ -70,16 +64,6 @@ interface PowerParts {
   readonly startOrder: StartOrder;
   readonly hold: GuestHold;
 }
-
-/** These would run a guest that is held, or record it as stopped. */
-const waitsForHold = (step: Step, { move }: Server): boolean =>
-  ['start', 'restart', 'resume', 'accept off'].includes(step.do) ||
-  (step.do === 'move' && step.part === 'pull' && move?.kind === 'live');
-
-/** A start that no user has asked for: after a power cut, a crash or a failover. */
-const isOwnStart = (step: Step, { move, wanted }: Server): boolean =>
-  step.do === 'restart' ||
-  (step.do === 'move' && step.part === 'arrive' && move?.kind === 'evacuation' && wanted === 'running');
 
 export const startKeeper = (given: Omit<KeeperParts, 'lookSoon' | 'firmware'> & PowerParts): Keeper => {
   const { runtime, records, claims, hypervisor, clusterStop, startOrder } = given;
@@ -98,6 +82,7 @@ export const startKeeper = (given: Omit<KeeperParts, 'lookSoon' | 'firmware'> & 
   const own = new Map<string, Server>();
   const damaged = new Map<string, string>();
   const hangs = openHangWatch(given);
+  const [downs, exits] = [openDownWatch(runtime.clock), openExits(parts)];
   const log = runtime.log.with({ part: 'keeper' });
   const steps = openKeeperSteps(parts, self);
   const stopping = new AbortController();
@@ -113,6 +98,13 @@ export const startKeeper = (given: Omit<KeeperParts, 'lookSoon' | 'firmware'> & 
     return projectId === undefined ? undefined : records.servers.get(projectId, serverId);
   };
 
+  /** False for a server that waits for a host: it gets its next try at the next pass. */
+  const rereadAfterExit = async ({ id }: Server): Promise<boolean> => {
+    const server = await read(id);
+    if (server?.host === self) own.set(id, server);
+    return server?.host !== self || !isEvacuating(server);
+  };
+
   /** True: look again at once. */
   const takeStep = async (serverId: string, tending: Tending): Promise<boolean> => {
     tending.interrupt = new AbortController();
@@ -125,19 +117,14 @@ export const startKeeper = (given: Omit<KeeperParts, 'lookSoon' | 'firmware'> & 
     if (server?.host === self && server.wanted !== 'deleted') {
       // Throws while the server's driver is missing, when its machine would seem to be lost.
       driverOf(hypervisor, server);
+      if (await exits.leaves(server)) return rereadAfterExit(server);
       const outcome = await checkCopy(parts, server);
       if (outcome === 'killed') steps.forgive(serverId);
       if (outcome !== 'current') return true;
     }
-    // A sick host has not come back, so it does not abort an evacuation.
-    if (
-      server?.host === self &&
-      server.wanted !== 'deleted' &&
-      isEvacuating(server) &&
-      parts.selfCheck?.sickness()
-    )
-      return false;
-    const step = planServer(server, await hangs.power(serverId), self);
+    const power = await hangs.power(serverId);
+    const step = planServer(server, power, self);
+    downs.sawPower(serverId, own.has(serverId) && step.do !== 'remove' ? power : undefined);
     if (step.do === 'remove' || step.do === 'let go') hangs.forget(serverId);
     // A guest that a stop of the cluster has shut down must neither start again now, nor be recorded as stopped.
     if (step.do === 'restart' || step.do === 'accept off') await clusterStop.load();
@@ -149,11 +136,24 @@ export const startKeeper = (given: Omit<KeeperParts, 'lookSoon' | 'firmware'> & 
       return false;
     }
     if (step.do === 'remove') own.delete(serverId);
+    if (isOrdered) downs.sawStart(serverId);
     const take = (): Promise<boolean> => steps.take(step, serverId, server, signal);
+    const stuck = (why: string, isLeaving: boolean): void => {
+      if (isLeaving) tending.interrupt.abort(superseded);
+      tending.again = true;
+      tending.turn.resolve();
+      downs.sawPower(serverId, undefined);
+      downs.sawFailure(serverId, why);
+    };
     try {
-      return await (isOrdered ? startOrder.start(serverId, take) : take());
+      const work = isOrdered ? startOrder.start(serverId, take) : take();
+      const isAgain = await (server ? exits.watch(step, server, work, stuck) : work);
+      downs.forget(serverId);
+      return isAgain;
     } catch (thrown) {
-      if (!signal.aborted) await steps.handleFailure(step, server, thrown);
+      if (signal.aborted) return false;
+      downs.sawFailure(serverId, asShoalError(thrown).message);
+      await steps.handleFailure(step, server, thrown);
       return false;
     }
   };
@@ -169,25 +169,25 @@ export const startKeeper = (given: Omit<KeeperParts, 'lookSoon' | 'firmware'> & 
 
   const look = (serverId: string): Promise<void> => {
     const known = tendings.get(serverId);
-    if (known) return known.done;
-    const { promise, resolve } = Promise.withResolvers<void>();
-    const tending: Tending = { again: false, interrupt: new AbortController(), done: promise };
+    if (known) return known.turn.promise;
+    const tending = newTending();
     tendings.set(serverId, tending);
     tend(serverId, tending)
       .then(
         () => damaged.delete(serverId),
         (thrown: unknown) => {
           log.warn('cannot look at server', { server: serverId, error: thrown });
+          if (own.has(serverId)) downs.sawFailure(serverId, asShoalError(thrown).message);
           if (hasCode(thrown, 'DAMAGED')) damaged.set(serverId, asShoalError(thrown).message);
           else damaged.delete(serverId);
         },
       )
       .finally(() => {
         tendings.delete(serverId);
-        resolve();
+        tending.end();
         if (tending.again && !stopping.signal.aborted) void look(serverId);
       });
-    return promise;
+    return tending.turn.promise;
   };
 
   /** A guest that is slow to stop must not hold up its deletion. */
@@ -263,6 +263,7 @@ export const startKeeper = (given: Omit<KeeperParts, 'lookSoon' | 'firmware'> & 
     poke,
     damaged: () => damaged,
     isHung: hangs.isHung,
+    whyDown: downs.whyDown,
     exclusively(serverId, work) {
       tendings.get(serverId)?.interrupt.abort(superseded);
       return locks.run(serverId, work).finally(() => poke(serverId));

@@ -12,12 +12,15 @@ import type { LedKeys, Tables } from '../../table/port.ts';
 import type { HostCalls } from '../calls/host-calls.ts';
 import { type LeaseHolder, startLeaseHolder } from '../lease/holder.ts';
 import { openLeases, renewed } from '../lease/lease.ts';
+import { hasMovableGuest, stepsAside } from '../lease/step-aside.ts';
 import { haltMachines } from '../machine/halt-machines.ts';
+import { refusalText } from '../machine/host-fault.ts';
 import { releaseExports } from '../machine/machine-disks.ts';
+import { buildElsewhere } from '../move/alternates.ts';
 import { openSourceCalls, serveDepartures } from '../move/departures.ts';
 import { type Drain, startDrain } from '../move/drain.ts';
 import { serveEndEvacuated } from '../move/end-evacuated.ts';
-import { serveTakeOver, startFailover } from '../move/failover.ts';
+import { type Failover, serveTakeOver, startFailover } from '../move/failover.ts';
 import { openMigrationLog } from '../move/migration-log.ts';
 import { type Moves, openMoves } from '../move/moves.ts';
 import type { ReturnParts } from '../move/returns.ts';
@@ -55,7 +58,7 @@ export interface HostParts
   readonly bulk: Bulk;
   readonly hosts: HostCalls;
   readonly formats: Formats;
-  readonly fabric?: Pick<Fabric, 'fence'> | undefined;
+  readonly fabric?: Pick<Fabric, 'fence' | 'check'> | undefined;
 }
 
 export interface Host {
@@ -64,6 +67,8 @@ export interface Host {
   /** When tables and images can be read. Idempotent. */
   start(): void;
   findings(): CheckResult[];
+  /** For a build that its host has not begun. */
+  buildElsewhere(server: Server, why: string): Promise<boolean>;
   /** As last read. */
   servers(): Server[];
   /** How far its drain or maintenance is. Throws BUSY while it starts. */
@@ -78,7 +83,7 @@ interface Running {
   readonly keeper: Keeper;
   readonly lease: LeaseHolder;
   readonly drain: Drain;
-  canFailOver(): boolean;
+  movable(): Server[];
   readonly reporters: readonly (Reconciler & Pick<Host, 'findings'>)[];
 }
 
@@ -91,8 +96,9 @@ export const openHost = (given: HostParts, hypervisor: Hypervisor | Refusal): Ho
     source: openSourceCalls(given),
     starts: openStarts(given.hold),
   };
+  const { selfCheck, runtime } = parts;
   const moves = openMoves(parts);
-  let failover: Reconciler | undefined;
+  let failover: Failover | undefined;
   let running: Running | undefined;
 
   const started = (): Running => {
@@ -106,14 +112,21 @@ export const openHost = (given: HostParts, hypervisor: Hypervisor | Refusal): Ho
   /** For servers that are new here: a placement that was decided just before the maintenance began must fail too. */
   const capacity: HostParts['capacity'] = (driver) => {
     if (isInMaintenance()) throw new ShoalError('NO_CAPACITY', 'The host is in maintenance');
-    if (parts.selfCheck?.sickness()) throw new ShoalError('NO_CAPACITY', 'The host is sick');
+    const refusal = (driver ?? 'qemu') === 'qemu' ? selfCheck?.refusal() : selfCheck?.sickness();
+    if (refusal) throw new ShoalError('NO_CAPACITY', refusalText(parts, refusal));
     if (parts.clusterStop.isStoppingHere()) throw new ShoalError('NO_CAPACITY', 'The cluster is stopping');
     return parts.capacity(driver);
   };
 
-  /** A guest may still work on a sick host, so it is frozen only if that lets a server start elsewhere. */
-  const isSteppingAside = (): boolean =>
-    parts.selfCheck?.sickness() !== undefined && running?.canFailOver() === true;
+  let movableSinceMs: number | undefined;
+  const isSteppingAside = (): boolean => {
+    const movable = (selfCheck?.sickness() && running?.movable()) || [];
+    const nowMs = runtime.clock.monotonicMs();
+    movableSinceMs = hasMovableGuest(movable) ? (movableSinceMs ?? nowMs) : undefined;
+    return (
+      movable.length > 0 && stepsAside(started().keeper.servers(), movable, nowMs - (movableSinceMs ?? nowMs))
+    );
+  };
 
   const serveMachines = (driver: Hypervisor): (() => Running) => {
     const departures = serveDepartures({ ...parts, hypervisor: driver, exclusively });
@@ -124,23 +137,36 @@ export const openHost = (given: HostParts, hypervisor: Hypervisor | Refusal): Ho
       hypervisor: driver,
       areHostsAwaited: parts.clusterStop.isOn,
     });
-    parts.selfCheck?.watch('permits', async () => running?.lease.checkPermits());
+    selfCheck?.watch('permits', async () => running?.lease.checkPermits());
+    selfCheck?.watch('hypervisor', async () => driver.checkPrograms?.());
+    selfCheck?.watch('machines', async () => {
+      await driver.tryStart?.();
+      await parts.fabric?.check();
+    });
     return () => {
       const lease = startLeaseHolder({ ...parts, hypervisor: driver, isSteppingAside }, parts.rpc.self, () =>
         keeper.lookAtAll(),
       );
-      const keeper = startKeeper({ ...parts, hypervisor: driver, lease, departures, startOrder });
+      const keeper = startKeeper({
+        ...parts,
+        hypervisor: driver,
+        lease,
+        departures,
+        startOrder,
+        isSteppingAside,
+      });
       const own = {
         ...parts,
         moves,
         servers: keeper.servers,
         damaged: keeper.damaged,
         isHung: keeper.isHung,
+        whyDown: keeper.whyDown,
         frozenCount: lease.frozenCount,
       };
       const drain = startDrain(own);
       const findings = startFindings(own);
-      return { lease, keeper, drain, canFailOver: findings.canFailOver, reporters: [findings, drain] };
+      return { lease, keeper, drain, movable: findings.movable, reporters: [findings, drain] };
     };
   };
   const startMachines = 'refusal' in hypervisor ? undefined : serveMachines(hypervisor);
@@ -152,7 +178,6 @@ export const openHost = (given: HostParts, hypervisor: Hypervisor | Refusal): Ho
   serveHostCalls({
     ...parts,
     capacity,
-    clock: parts.runtime.clock,
     host: 'refusal' in hypervisor ? hypervisor : { hypervisor, keeper },
   });
 
@@ -174,8 +199,9 @@ export const openHost = (given: HostParts, hypervisor: Hypervisor | Refusal): Ho
       running ??= startMachines?.();
       parts.clusterStop.start();
     },
+    buildElsewhere: (server, why) => buildElsewhere(parts, server, { why }),
     servers: () => running?.keeper.servers() ?? [],
-    findings: () => running?.reporters.flatMap(({ findings }) => findings()) ?? [],
+    findings: () => [...(running?.reporters ?? []), failover].flatMap((part) => part?.findings() ?? []),
     async report() {
       if (startMachines) return started().drain.report();
       await parts.maintenance.refresh();

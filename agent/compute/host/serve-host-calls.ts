@@ -2,11 +2,16 @@
 
 import { ShoalError } from '../../../proto/error.ts';
 import type { Hypervisor } from '../../hypervisor/port.ts';
+import type { Members } from '../../membership/port.ts';
+import type { SelfCheck } from '../../membership/self-check.ts';
 import type { Rpc } from '../../peer/port.ts';
-import type { Clock } from '../../runtime/ports.ts';
+import type { Runtime } from '../../runtime/ports.ts';
+import { within } from '../../runtime/within.ts';
 import { computeRpc } from '../calls/rpc.ts';
 import type { Claims, Room } from '../capacity/claims.ts';
-import { consoleAnswerBytesMax } from '../limits.ts';
+import { claimTrialMs, consoleAnswerBytesMax } from '../limits.ts';
+import { refusalText } from '../machine/host-fault.ts';
+import type { Records } from '../record/records.ts';
 import type { Keeper } from './keeper.ts';
 
 /** What a host that runs machines has; one that cannot says why. */
@@ -16,17 +21,31 @@ export type HostCompute =
 
 export const serveHostCalls = (parts: {
   readonly rpc: Rpc;
-  readonly clock: Clock;
+  readonly runtime: Runtime;
+  readonly members: Members;
+  readonly selfCheck?: Pick<SelfCheck, 'tryStart'>;
+  readonly records: Records;
   readonly claims: Claims;
   readonly host: HostCompute;
   readonly capacity: (driver: Room['driver']) => Room;
 }): void => {
-  const { claims, host } = parts;
+  const { runtime, records, claims, host, selfCheck } = parts;
   const rpc = computeRpc(parts.rpc);
   rpc.handle('compute.claim', async (_from, request) => {
     const { serverId, projectId, vcpus, memoryMiB, diskGiB, driver, devices } = request;
     if ('refusal' in host) throw new ShoalError('NO_CAPACITY', `Cannot run machines here: ${host.refusal}`);
-    const claim = { serverId, projectId, vcpus, memoryMiB, diskGiB, atMs: parts.clock.wallMs() };
+    // A trial that fails makes `capacity` refuse. A start also needs the server's record.
+    if (request.triesStart && !driver && selfCheck)
+      await within(
+        runtime,
+        claimTrialMs,
+        Promise.all([selfCheck.tryStart(), records.servers.get(projectId, serverId)]),
+        () => {
+          const silence = { action: 'start servers', why: 'there is no answer' };
+          throw new ShoalError('NO_CAPACITY', refusalText(parts, silence));
+        },
+      );
+    const claim = { serverId, projectId, vcpus, memoryMiB, diskGiB, atMs: runtime.clock.wallMs() };
     await claims.take(
       { ...claim, ...(driver && { driver }), ...(devices && { devices }) },
       parts.capacity(driver),

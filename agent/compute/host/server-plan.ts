@@ -36,6 +36,21 @@ export type Step =
   | { readonly do: 'accept off' }
   | { readonly do: 'fail'; readonly message: string };
 
+/** These would run a guest that is held, or record it as stopped. */
+export const waitsForHold = (step: Step, { move }: Server): boolean =>
+  ['start', 'restart', 'resume', 'accept off'].includes(step.do) ||
+  (step.do === 'move' && step.part === 'pull' && move?.kind === 'live');
+
+/** A start that no user has asked for: after a power cut, a crash or a failover. */
+export const isOwnStart = (step: Step, { move, wanted }: Server): boolean =>
+  step.do === 'restart' ||
+  (step.do === 'move' && step.part === 'arrive' && move?.kind === 'evacuation' && wanted === 'running');
+
+/** Whether the step builds a machine, or is to leave it running. */
+export const isStart = (step: Step, { wanted }: Server): boolean =>
+  ['build', 'start', 'restart', 'reboot'].includes(step.do) ||
+  (step.do === 'move' && step.part === 'arrive' && wanted === 'running');
+
 const settled = (server: Server, vmState: VmState): Step =>
   (server.vmState === vmState || server.vmState === 'resized') && server.taskState === null
     ? { do: 'nothing' }

@@ -17,6 +17,11 @@ import { type Leases, leaseMs, parkedLeaseMs, renewed, renewPeriodMs } from './l
 /** Without a quorum, a stopping agent gives up parking after this. */
 const parkTimeoutMs = 5 * secondMs;
 
+/** No lease has this term, so a machine that has it never runs. */
+export const noTerm = 0;
+/** For a permit that is written only to see whether that works. */
+const trialId = '00000000-0000-0000-0000-000000000000';
+
 export interface HolderParts {
   readonly runtime: Runtime;
   readonly leases: Leases;
@@ -33,7 +38,7 @@ export interface LeaseHolder {
   /** For a machine that has no process any more. */
   unguard(machineId: string): Promise<void>;
   frozenCount(): number;
-  /** If the guard or the network did not take the last deadline, passes it again and throws what they throw. */
+  /** Unless the guard and the network have taken the last permit, passes one again and throws what they throw. */
   checkPermits(): Promise<void>;
   /** Parks the lease. */
   stop(): Promise<void>;
@@ -50,14 +55,11 @@ export const startLeaseHolder = (parts: HolderParts, self: string, onRegained: (
   let isStopped = false;
 
   const failing = new Set<'guard' | 'network'>();
+  /** Work that hangs counts too. */
   const tracked = async (part: 'guard' | 'network', work: () => Promise<void>): Promise<void> => {
-    try {
-      await work();
-      failing.delete(part);
-    } catch (error) {
-      failing.add(part);
-      throw error;
-    }
+    failing.add(part);
+    await work();
+    failing.delete(part);
   };
 
   /** One damaged file must not cut off the other machines. Health names its server. */
@@ -69,7 +71,8 @@ export const startLeaseHolder = (parts: HolderParts, self: string, onRegained: (
   const renewFence = coalesce<void, void>(() =>
     tracked('network', async () => {
       if (!fabric) return;
-      const machines = await Promise.all(guarded().map(definitionOf));
+      const permitted = guarded().filter((id) => guard.permits().machines[id] !== noTerm);
+      const machines = await Promise.all(permitted.map(definitionOf));
       const portIds = machines.flatMap((machine) => machine?.nics.map(({ id }) => id) ?? []);
       await fabric.fence(portIds, remainingMs());
     }),
@@ -77,8 +80,17 @@ export const startLeaseHolder = (parts: HolderParts, self: string, onRegained: (
   const fenceNetwork = (): Promise<void> =>
     renewFence().catch((error: unknown) => log.warn('cannot renew the network fence', { error }));
 
-  const setPermits = (changes: Partial<Permits>): Promise<void> =>
-    tracked('guard', () => guard.setPermits({ ...guard.permits(), ...changes }));
+  /** Without a machine nothing is written, so that proves nothing. */
+  const setPermits = (changes: Partial<Permits>): Promise<void> => {
+    const permits = { ...guard.permits(), ...changes };
+    const write = (): Promise<void> => guard.setPermits(permits);
+    return Object.keys(permits.machines).length > 0 ? tracked('guard', write) : write();
+  };
+  const tryPermit = async (): Promise<void> => {
+    await setPermits({ machines: { ...guard.permits().machines, [trialId]: noTerm } });
+    const { [trialId]: _, ...machines } = guard.permits().machines;
+    await setPermits({ machines });
+  };
   const update = async (changes: Partial<Permits>): Promise<void> => {
     await setPermits(changes);
     void fenceNetwork();
@@ -134,7 +146,7 @@ export const startLeaseHolder = (parts: HolderParts, self: string, onRegained: (
     },
     frozenCount: () => (remainingMs() === 0 ? guarded().length : 0),
     async checkPermits() {
-      if (failing.has('guard')) await setPermits({});
+      if (failing.has('guard')) await (guarded().length > 0 ? setPermits({}) : tryPermit());
       if (failing.has('network')) await renewFence();
     },
     async stop() {

@@ -56,7 +56,8 @@ const neighboursOf = (members: Members): Map<string, number> => {
   const delays = new Map<string, number>();
   let upBetween = 0;
   for (const member of predecessorsOf(members)) {
-    if (!isUp(member) || (upBetween === 0 && member.vitals?.machines))
+    // An agent that never gets through its start is heard, and reports no machines.
+    if (!isUp(member) || (upBetween === 0 && member.vitals?.machines !== 0))
       delays.set(member.hostId, upBetween * secondWatcherDelayMs);
     if (isUp(member) && ++upBetween === 2) break;
   }

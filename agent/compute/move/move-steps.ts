@@ -7,12 +7,14 @@ import { asShoalError, isTransient, ShoalError } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import { GiB, MiB, minuteMs, secondMs } from '../../../proto/units.ts';
 import { deadline } from '../../base/deadline.ts';
+import type { SelfCheck } from '../../membership/self-check.ts';
 import { retry } from '../../runtime/retry.ts';
 import { type RegisterParts, register } from '../capacity/register.ts';
 import { roomAfterMove } from '../capacity/server-room.ts';
 import { shutdownGraceOf } from '../hardware/image-hardware.ts';
 import type { LeaseHolder } from '../lease/holder.ts';
 import { provideBootFiles } from '../machine/boot-files.ts';
+import { mayBeHostFault, onThisHost } from '../machine/host-fault.ts';
 import { exportDisks, releaseExports } from '../machine/machine-disks.ts';
 import { bindPorts } from '../machine/machine-nics.ts';
 import type { MachineParts, Machines } from '../machine/machines.ts';
@@ -42,6 +44,7 @@ export type MoveParts = MachineParts &
   RegisterParts &
   RecordParts & {
     readonly lease: LeaseHolder;
+    readonly selfCheck?: SelfCheck;
     readonly source: SourceCalls;
     readonly departures: Departures;
     lookSoon(serverId: string): void;
@@ -93,7 +96,9 @@ export const openMoveSteps = (parts: MoveParts, machines: Machines, self: string
       {
         signal,
         shouldRetry: (thrown, failures) =>
-          isTransient(asShoalError(thrown), { except: ['NO_CAPACITY'] }) && failures < attemptsMax,
+          isTransient(asShoalError(thrown), { except: ['NO_CAPACITY'] }) &&
+          failures < attemptsMax &&
+          !parts.selfCheck?.refusal(),
         pauseMs: (failures) => failures * retryAfterMs,
       },
       work,
@@ -157,7 +162,8 @@ export const openMoveSteps = (parts: MoveParts, machines: Machines, self: string
     } catch (error) {
       if (signal.aborted) throw error;
       runtime.log.warn('cannot take a server over', { server: server.id, error });
-      await abort(parts, server, 'error', asShoalError(error).message);
+      const refusal = mayBeHostFault(error) ? await parts.selfCheck?.tryStart() : undefined;
+      await abort(parts, server, 'error', onThisHost(parts, asShoalError(error).message, refusal));
     }
   };
 

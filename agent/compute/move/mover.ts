@@ -35,6 +35,8 @@ interface Tries {
   failures: number;
   retryAtMs: number;
   problem?: string;
+  /** The targets of the moves that have failed. */
+  avoid: string[];
   busySinceMs?: number | undefined;
   /** The move that was started last, until it has failed. */
   started?: { readonly epoch: number; readonly atMs: number } | undefined;
@@ -82,7 +84,7 @@ export const openMover = (parts: MoverParts): Mover => {
   const nowMs = (): number => runtime.clock.monotonicMs();
   const byServer = new Map<string, Tries>();
   const triesOf = ({ id }: Server): Tries => {
-    const tries = byServer.get(id) ?? { failures: 0, retryAtMs: 0 };
+    const tries = byServer.get(id) ?? { failures: 0, retryAtMs: 0, avoid: [] };
     byServer.set(id, tries);
     return tries;
   };
@@ -113,7 +115,10 @@ export const openMover = (parts: MoverParts): Mover => {
     if (isStarting || (server.move && server.move.phase !== 'verifying')) return { server, state: 'moving' };
     if (started) {
       const migrations = await migrationsSince(parts, server.id, started.atMs);
-      const reason = migrations.find(({ epoch }) => epoch === started.epoch)?.reason;
+      const { reason, target } = migrations.find(({ epoch }) => epoch === started.epoch) ?? {};
+      // Once all have failed, they take turns again.
+      if (target && tries.started === started)
+        tries.avoid = tries.avoid.includes(target) ? [target] : [...tries.avoid, target];
       if (tries.started === started) fail(tries, reason ?? 'its migration failed');
     }
     const [obstacle, task] = [obstacleOf(server), taskOf(server)];
@@ -139,7 +144,7 @@ export const openMover = (parts: MoverParts): Mover => {
         tries.started = { epoch, atMs: runtime.clock.wallMs() };
         try {
           await prepare?.(server, epoch);
-          const whole = { ...request, withGroup: true };
+          const whole = { ...request, withGroup: true, avoid: tries.avoid };
           await (server.vmState === 'stopped'
             ? moves.cold(server, { ...whole, isFinal: true })
             : moves.live(server, whole));

@@ -25,7 +25,7 @@ import { type Asker, requireAllowed, type Submission, submit } from '../server/s
 import type { SourceCalls } from './departures.ts';
 import type { MigrationLog } from './migration-log.ts';
 import { abort, pokeBoth, type RecordParts } from './move-record.ts';
-import { findTarget, type TargetParts } from './targets.ts';
+import { findTarget, type Search, type TargetParts } from './targets.ts';
 
 export interface MoveRequest {
   /** The id of the target. Absent: the best that fits. */
@@ -34,6 +34,8 @@ export interface MoveRequest {
   readonly asker?: Asker | undefined;
   /** The caller also moves the members of its affinity group that share its host. */
   readonly withGroup?: boolean;
+  /** Hosts that have failed at this server. They are asked last. */
+  readonly avoid?: readonly string[];
   /** For a live move: stored in the record as it begins. */
   readonly rebalanced?: Server['rebalanced'];
 }
@@ -104,19 +106,28 @@ export const openMoves = (parts: MovesParts): Moves => {
     const id = migrations.newId();
     const roomOn = (target: string | null): ReturnType<typeof roomAfterMove> =>
       roomAfterMove(begin(seen, { id, target }));
-    const search = {
+    const search: Search = {
       room: roomOn(null),
       only: request.host ?? null,
       withGroup: request.withGroup,
       isLive: action === 'liveMigrate' || action === 'vacate',
       mayStay: !!request.flavor && !request.host,
+      rules: [
+        { why: 'have failed', isPreference: true, allows: ({ hostId }) => !request.avoid?.includes(hostId) },
+      ],
     };
     refuseOwnHost(seen, request);
     const target = await findTarget(
       parts,
       { ...seen, flavor: request.flavor ?? seen.flavor },
       search,
-      (host) => parts.hosts.claim(host, { serverId: seen.id, projectId: seen.projectId, ...roomOn(host) }),
+      (host) =>
+        parts.hosts.claim(host, {
+          serverId: seen.id,
+          projectId: seen.projectId,
+          ...roomOn(host),
+          triesStart: seen.wanted !== 'stopped',
+        }),
     ).catch((error: unknown) => {
       throw hasCode(error, 'NO_CAPACITY') ? new ShoalError('BAD_REQUEST', error.message) : error;
     });

@@ -22,3 +22,12 @@ export const isStillHere =
   (seen: Server) =>
   ({ epoch, host }: Server): boolean =>
     epoch === seen.epoch && host === seen.host;
+
+/** The same, and it is still to do what it was then. */
+export const isSameTask =
+  (seen: Server) =>
+  (server: Server): boolean =>
+    isStillHere(seen)(server) &&
+    server.wanted === seen.wanted &&
+    server.taskState === seen.taskState &&
+    server.tasksEnded === seen.tasksEnded;

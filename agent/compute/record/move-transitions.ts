@@ -121,9 +121,9 @@ const onSide = (server: Server, side: NonNullable<Move['resize']>['to']): Server
 };
 
 /** Puts the server in ERROR. One that could not start with a new flavor gets the old one back, with which it can. */
-export const failedInMove = (server: Server, message: string, nowMs: number): Server => {
+export const failedInMove = (server: Server, message: string, nowMs: number, code?: number): Server => {
   const { move } = server;
-  const error = failed(server, message, nowMs);
+  const error = failed(server, message, nowMs, code);
   const isResizing = move?.resize && move.phase === 'arriving' && move.outcome !== 'reverted';
   return endMove(isResizing ? onSide(error, move.resize.from) : error);
 };

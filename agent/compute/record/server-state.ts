@@ -56,6 +56,9 @@ export const powerStateOf = ({ vmState, wanted }: Pick<Server, 'vmState' | 'want
   return powerStates[vmState] ?? 0;
 };
 
+/** The code of a fault that is its host's. The host starts the server again once it can. */
+export const hostFaultCode = 503;
+
 export const failed = (server: Server, message: string, nowMs: number, code = 500): Server => ({
   ...failRequest(failTask(server, message), 'evacuation', message),
   vmState: 'error',

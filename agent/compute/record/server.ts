@@ -85,6 +85,13 @@ export interface Fault {
   readonly createdAtMs: number;
 }
 
+export interface FailedStart {
+  readonly host: string;
+  /** It names the host. */
+  readonly message: string;
+  readonly atMs: number;
+}
+
 export interface OpenRequest {
   readonly requestId: string;
   readonly atMs: number;
@@ -244,6 +251,10 @@ export interface Server {
   readonly builder?: string;
   /** The one that runs it; null before placement and after a build that failed. */
   readonly host: string | null;
+  /** While it is built: the hosts that may take it if its own fails at that. Its scheduler hints allow them. */
+  readonly alternates?: readonly string[] | undefined;
+  /** The hosts that have passed it on because it did not start there. See `failed-starts.ts`. */
+  readonly failedStarts?: readonly FailedStart[] | undefined;
   /** Grows with each host it is given to; the keeper of an older epoch lets go. */
   readonly epoch: number;
   /** Chosen when the server is created. Absent: QEMU. The disks of the other drivers are always local. */

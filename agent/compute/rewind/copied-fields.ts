@@ -68,6 +68,8 @@ export const serverFields = {
   isBaseRetained: 'own',
   needsAdmission: 'own',
   builder: 'own',
+  alternates: 'own',
+  failedStarts: 'own',
   host: 'own',
   epoch: 'own',
   driver: 'own',

@@ -3,6 +3,7 @@
  *
  *   a deletion that no live host will finish     is finished
  *   a build that no live host is working on      fails, after `abandonedAfterMs`
+ *   a build that its live host has not begun     goes to another, after `unbegunBuildMs`
  *   an index row without a server                is removed, after `abandonedAfterMs`
  *   a port of a deleted or failed server         is released
  *   a volume that no server's record lists       is freed, after `abandonedAfterMs`
@@ -12,6 +13,7 @@
  */
 
 import { buildFaults } from '../../../proto/build-faults.ts';
+import type { HostId } from '../../../proto/ids.ts';
 import { hourMs } from '../../../proto/units.ts';
 import { openRota } from '../../base/rota.ts';
 import { throttle } from '../../chunk/pacing/throttle.ts';
@@ -28,11 +30,13 @@ import {
   abandonedAfterMs,
   sweepPace,
   sweepPeriodMs,
+  unbegunBuildMs,
   volumesAbandonedAfterMs,
   walkPageRows,
 } from '../limits.ts';
 import { beginDelete } from '../record/action-transitions.ts';
 import { changeServer } from '../record/change-server.ts';
+import { needsLease } from '../record/disks.ts';
 import { hostStatusOf } from '../record/host-status.ts';
 import { findServer, indexTable } from '../record/records.ts';
 import type { Server } from '../record/server.ts';
@@ -48,6 +52,7 @@ interface SweeperParts extends PurgeParts {
   readonly members: Members;
   readonly tables: LedKeys;
   readonly attachments: Pick<VolumeAttachments, 'complete'>;
+  buildElsewhere(server: Server, why: string): Promise<unknown>;
 }
 
 export const startSweeper = (parts: SweeperParts): Reconciler => {
@@ -87,7 +92,17 @@ export const startSweeper = (parts: SweeperParts): Reconciler => {
 
   const sweepServer = async (id: string, projectId: string, stalled: Map<string, number>): Promise<void> => {
     const server = await records.servers.get(projectId, id);
-    if (server && hostStatusOf(members, server) === 'up') return rota.rest(id, hostsUp);
+    if (server && hostStatusOf(members, server) === 'up') {
+      // A host writes its lease's term before it does anything for a server without local disks.
+      const isUnbegun = server.vmState === 'building' && server.leaseTerm === undefined && needsLease(server);
+      if (!isUnbegun) return rota.rest(id, hostsUp);
+      if (hasWaited(`${id} ${server.epoch}`, unbegunBuildMs, stalled))
+        await parts.buildElsewhere(
+          server,
+          `Host ${members.get(server.host as HostId)?.name} has not begun to build it`,
+        );
+      return;
+    }
     if (server?.wanted === 'deleted') return purgeServer(parts, server);
     if (server?.host === null)
       for (const disk of volumesOf(server))

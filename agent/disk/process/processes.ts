@@ -15,6 +15,8 @@ import { type Attached, type Supervisor, type SupervisorParts, superviseSlot } f
 export interface Processes extends DiskExports {
   /** Adopts the processes that run, and starts those that are needed. Resolves when their exports listen, or soon. */
   start(): Promise<void>;
+  /** Throws while a process that was needed cannot start. */
+  check(): Promise<void>;
   /** Answers a `disk.*` request. */
   relay(from: HostId, method: string, body: unknown, signal?: AbortSignal): Promise<unknown>;
   /** False if this host does not write the disk. */
@@ -90,6 +92,7 @@ export const openProcesses = (parts: Omit<SupervisorParts, 'changed'>): Processe
       await within<unknown>(runtime, startWaitMs, Promise.allSettled(adopted), () => {});
       void replace(({ isOutdated }) => isOutdated);
     },
+    check: async () => void (await Promise.all(slots.map((slot) => slot.check()))),
     export(request) {
       const slot = slotFor(request.diskId);
       return slot.placing(request.diskId, () =>

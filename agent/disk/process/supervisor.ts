@@ -62,6 +62,8 @@ export interface Supervisor {
   /** Starts the process if none runs. Throws UNREACHABLE if that fails. */
   attach(): Promise<Attached>;
   attached(): Attached | undefined;
+  /** Waits for a start that is under way, or repeats one that has failed. Throws as `attach` does. */
+  check(): Promise<void>;
   /** The slot has a process, an export or a log copy. */
   isNeeded(): boolean;
   /** The view holds this disk's placement until the work ends. */
@@ -90,6 +92,7 @@ export const superviseSlot = (parts: SupervisorParts, slot: number): Supervisor 
   let told = new Map<string, ExportStatus['state']>();
   let deathsMs: number[] = [];
   let failures = 0;
+  let hasStartFailed = false;
   let isSilent: (() => boolean) | undefined;
 
   const savedHere = () => saved.list().filter(({ request }) => slotOf(request.diskId, count) === slot);
@@ -183,11 +186,13 @@ export const superviseSlot = (parts: SupervisorParts, slot: number): Supervisor 
   const begin = (connecting: Promise<Attached>): Promise<Attached> => {
     attaching = connecting.then(
       (value) => {
+        hasStartFailed = false;
         if (!value.channel.closed.aborted) attached = value;
         return value;
       },
       (thrown: unknown) => {
         const { message } = thrown instanceof Error ? thrown : asShoalError(thrown);
+        hasStartFailed = true;
         ended(message);
         throw new ShoalError('UNREACHABLE', `Cannot start disk process ${slot}: ${message}`, {
           cause: thrown,
@@ -204,6 +209,7 @@ export const superviseSlot = (parts: SupervisorParts, slot: number): Supervisor 
     isNeeded: () => attached !== undefined || hasWork() || launcher.isRunning(slot),
     attach: () => attaching ?? begin(connect()),
     attached: () => attached,
+    check: async () => void (await (attaching ?? (hasStartFailed && begin(connect())))),
     async placing(diskId, work) {
       placing.push(diskId);
       placed = undefined;

@@ -34,6 +34,7 @@ export const probeKernel = async (): Promise<
     'nft add table bridge trial',
     'ip link add name trial type vxlan id 1 dstport 4789',
     'ip tuntap add dev tap mode tap',
+    'bridge fdb show >/dev/null',
     'if ip link add name trial.1 link trial type vlan id 1; then echo vlan; fi',
   ];
   return loadBridgeNetfilter()

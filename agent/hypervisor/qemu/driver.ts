@@ -5,7 +5,7 @@
 
 import { type FileHandle, open, readdir, rm } from 'node:fs/promises';
 import type { Socket } from 'node:net';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { ShoalError } from '../../../proto/error.ts';
 import { MiB } from '../../../proto/units.ts';
@@ -53,6 +53,7 @@ import { copyDisk, restore, suspend } from './saved-state.ts';
 import { screenshot } from './screenshot.ts';
 import { devicesMax } from './slots.ts';
 import { limitDisks } from './throttle.ts';
+import { checkPrograms, clearTrial, trialFolder, trialIdOf, tryStart } from './trial.ts';
 
 const capabilitiesOf = ({ fabric }: DriverParts): Capabilities => ({
   diskSources: ['image', 'blank', 'nbd'],
@@ -117,6 +118,8 @@ export const openQemu: Driver<QemuSettings, Hypervisor> = async (parts, { direct
   const copying = new Map<string, AbortController>();
   const locks = keyedSerial('machine', qmpPendingMax);
 
+  const guard = openGuard(runtime, directory);
+  const trialId = trialIdOf(directory);
   const folderOf = (id: string): string => machineFolder(directory, id);
   const tell = (id: string): void => {
     for (const listener of listeners) listener(id);
@@ -136,21 +139,22 @@ export const openQemu: Driver<QemuSettings, Hypervisor> = async (parts, { direct
       runtime.log.warn('cannot record disk names', { machine: id, error });
     });
   };
-  const machineOf = (id: string): Machine => {
-    const known = machines.get(id);
-    if (known) return known;
-    const folder = folderOf(id);
-    const qemu = openConnections(
-      parts,
-      folder,
-      () => tell(id),
-      () => renameSoon(id, recordReset),
-    );
+  const openMachine = (id: string, folder: string, changed: () => void): Machine => {
+    const qemu = openConnections(parts, folder, changed, () => renameSoon(id, recordReset));
     const guest = openGuestAgent(runtime, { id, folder, qemu });
     const firmwareWatch = watchFirmware(folder, () => {
       for (const listener of firmwareListeners) listener(id);
     });
-    const machine = { ...parts, id, folder, qemu, guest, firmwareWatch, programs, launcher, capabilities };
+    return { ...parts, id, folder, qemu, guest, firmwareWatch, programs, launcher, capabilities };
+  };
+  const trialMachine = (): Machine => openMachine(trialId, resolve(directory, trialFolder), () => undefined);
+  const clearOldTrial = (): Promise<void> =>
+    locks
+      .run(trialId, () => clearTrial(trialMachine()))
+      .catch((error: unknown) => runtime.log.warn('cannot remove the trial machine', { error }));
+  void clearOldTrial();
+  const machineOf = (id: string): Machine => {
+    const machine = machines.get(id) ?? openMachine(id, folderOf(id), () => tell(id));
     machines.set(id, machine);
     return machine;
   };
@@ -184,7 +188,9 @@ export const openQemu: Driver<QemuSettings, Hypervisor> = async (parts, { direct
   return {
     name: `qemu-${programs.accel}`,
     capabilities,
-    guard: openGuard(runtime, directory),
+    guard,
+    checkPrograms: () => checkPrograms(programs, guard, directory),
+    tryStart: () => locks.run(trialId, () => tryStart(trialMachine())),
     list,
     define: (spec, signal) => locks.run(spec.id, () => define(machineOf(spec.id), spec, signal)),
     definition: async (id) => loadDefinition(folderOf(id)),
@@ -262,7 +268,7 @@ export const openQemu: Driver<QemuSettings, Hypervisor> = async (parts, { direct
     },
     async close() {
       listeners.clear();
-      await maintenance.stop();
+      await Promise.all([maintenance.stop(), clearOldTrial()]);
       await Promise.allSettled([...machines.values()].map(({ guest }) => guest.close()));
       for (const { qemu, firmwareWatch } of machines.values()) {
         firmwareWatch.stop();

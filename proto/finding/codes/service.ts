@@ -59,6 +59,10 @@ export const serviceCodes = {
     'The definition of a server on its host is damaged. The guest runs on, but takes no actions and may lose its network',
     'Correct the file that the finding names, and delete its last line, which is the checksum.',
   ),
+  SERVER_DOWN: warning(
+    'A server should run, and does not',
+    'Repair the cause that the finding names. If the server stays in ERROR, reboot it hard, or stop or delete it.',
+  ),
   SERVER_HUNG: warning(
     'The process of a server has been suspended or silent for 30 seconds',
     'Find it on its host with "pgrep -af ID". Resume it with "kill -CONT", or end it with "kill -KILL", and the server starts again.',

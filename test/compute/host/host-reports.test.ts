@@ -35,11 +35,12 @@ test('health names hung and frozen servers, and those that a failover could not 
   const parts = await openParts();
   const servers = [running({ id: 'x' }), running({ id: 'y', disks: [local('root')] })];
   let allowed = 'a';
-  const { findings, canFailOver, stop } = startFindings({
+  const { findings, movable, stop } = startFindings({
     ...parts,
     servers: () => servers,
     damaged: () => new Map(),
     isHung: (id) => id === 'y',
+    whyDown: () => undefined,
     frozenCount: () => 1,
     placer: { rulesFor: async () => ({ reachesNetworks: (id) => id === allowed }) },
   });
@@ -49,16 +50,16 @@ test('health names hung and frozen servers, and those that a failover could not 
     textsOf(findings()).join(),
     /^SERVER_HUNG: .* y .*,SERVERS_FROZEN: .* 1 of .*,FAILOVER_NO_ROOM: .* 1 of/,
   );
-  t.deepEqual([findings()[0].subject, canFailOver()], [{ type: 'server', id: 'y' }, false]);
+  t.deepEqual([findings()[0].subject, movable()], [{ type: 'server', id: 'y' }, []]);
   allowed = 'c';
-  t.deepEqual([findings().length, canFailOver()], [2, true]);
+  t.deepEqual([findings().length, movable()], [2, [servers[0]]]);
   parts.members.list().pop();
   t.is(findings().length, 2, 'two hosts cannot fail over');
 });
 
 test('a claim is released at once only without a machine, and a host without a hypervisor says why', async (t) => {
   const parts = await openMachineParts();
-  const serve = (host) => serveHostCalls({ ...parts, clock: parts.runtime.clock, host });
+  const serve = (host) => serveHostCalls({ ...parts, host });
   const ask = (method) =>
     parts.rpc.request('a', `compute.${method}`, { serverId, projectId: 'p1', ...parts.capacity() });
   const claimsAfter = (method) => ask(method).then(() => parts.claims.list().length);

@@ -178,7 +178,7 @@ test('a target tries six times at a failure that may pass, and then aborts the m
       kind: 'live',
       from: 'a',
       to: 'b',
-      why: 'No',
+      why: 'No (on host a)',
     });
     return seconds;
   };

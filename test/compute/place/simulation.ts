@@ -86,7 +86,7 @@ export const simulatePlacement = async (options: PlacementOptions): Promise<Plac
       const claims = openClaims(memoryKeyValue());
       const handlers = new Map();
       const rpc = { handle: (method, handler) => handlers.set(method, handler) };
-      serveHostCalls({ rpc, clock, claims, host: {}, capacity: () => capacity });
+      serveHostCalls({ rpc, runtime: { clock }, claims, host: {}, capacity: () => capacity });
       const publisher = vitalsPublisher({
         ...{ clock, timers: { after }, incarnation: () => 1 },
         gossip: {

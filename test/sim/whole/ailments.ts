@@ -11,6 +11,8 @@ export interface Ailments {
   stepDelayMs?: number;
   /** The hypervisor cannot read its machines' local disks. */
   areDisksAway?: boolean;
+  /** /run has no room for permits. */
+  isRunFull?: boolean;
   /** While the disk hangs: since when, and the syncs that wait. */
   hang?: { readonly sinceMs: number; readonly waiting: (() => void)[] };
   /** The share of calls that fail, by kind: `file`, `store`, `program` or `hypervisor`. */
@@ -22,7 +24,8 @@ export interface Ailments {
 
 export const healthy = (): Ailments => ({ isReadOnly: false, slowMs: 0, failing: {}, wornPercent: 0 });
 
-const systemError = (code: string, what: string) => Object.assign(new Error(`${code}: ${what}`), { code });
+export const systemError = (code: string, what: string) =>
+  Object.assign(new Error(`${code}: ${what}`), { code });
 
 export const requireWritable = ({ isReadOnly }: Ailments, what: string): void => {
   if (isReadOnly) throw systemError('EROFS', what);

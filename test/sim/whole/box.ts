@@ -65,6 +65,7 @@ export const newBox = (cloud, name: string, key = newHostKey()) => {
     }
     box.runtime = shellRuntime(host, watchLog);
     const own = { runtime: box.runtime, machine: simMachine(host, box), say() {} };
+    for (const equip of cloud.onMachine) equip(own.machine, box);
     const run = command ?? supervise;
     box.runtime.timers.after(0, () =>
       run(own).catch((error) => {

@@ -31,6 +31,9 @@ const newCloud = (world: World) => {
     /** For laws, ambushes and planted bugs that change a part: each gets every agent's box, or its hypervisor and its box. */
     onAgent: [],
     onHypervisor: [],
+    /** The same for the `Machine` of each run of an agent, and for each program that is started, whose start waits for it. */
+    onMachine: [],
+    onProgram: [],
     areGuestsIdle: false,
     target: newTarget(),
     directory: newDirectory(),

@@ -15,7 +15,7 @@ import { fakeUnlockSystem } from '../../fake/unlock.ts';
 import type { Host } from '../node.ts';
 import { logFolder, logPathsOn, simLogFiles } from '../program/disk-host.ts';
 import { deliverTo, findDiskProcesses } from '../program/disk-processes.ts';
-import { ailing, mayFail, pause, requireWritable } from './ailments.ts';
+import { ailing, mayFail, pause, requireWritable, systemError } from './ailments.ts';
 import { simBalancers } from './balancers.ts';
 import type { Box } from './box.ts';
 import { simDevices } from './damage.ts';
@@ -38,6 +38,10 @@ import { simWireguard } from './wireguard.ts';
 export const socketOf = (machineId: string, diskId: string): string =>
   `/machines/${machineId}/${diskId}.sock`;
 
+const announce = async (box: Box, program: string) => {
+  for (const watch of box.cloud.onProgram) await watch(program, box);
+};
+
 const openDiskProcesses = (host: Host, box: Box, { log, chance }) => {
   const equip = (own, { relayed, view }) => {
     const dataKeys = () => ({
@@ -59,14 +63,19 @@ const openDiskProcesses = (host: Host, box: Box, { log, chance }) => {
       for (const slot of [...processes.running.keys()]) processes.kill(slot);
     host.shared.set('store id', storeId);
   };
+  const launcher = processes.launcher(deliverTo(host), box.release);
+  const open = async (slot, signal) => {
+    if (!launcher.isRunning(slot)) await announce(box, 'disk process');
+    return launcher.open(slot, signal);
+  };
   return {
-    launcher: { ...processes.launcher(deliverTo(host), box.release), prepare },
+    launcher: { ...launcher, open, prepare },
     takePack: processes.takePack,
   };
 };
 
 /** Steps that write a file and start a program. The others only talk to a process that runs. */
-const startingSteps = ['define', 'twin', 'running', 'suspend'];
+const programOfStep = { define: 'qemu-img', twin: 'qemu', running: 'qemu', suspend: 'qemu' };
 
 const gpus = Array.from({ length: gpusPerHost }, (_, at) => fakeGpu(at + 1)).flat();
 
@@ -78,16 +87,29 @@ const openHypervisor = (host: Host, box: Box, fabric) => {
       host,
       (box.ailments.stepDelayMs ?? 0) + host.random.between(1, step === 'send' ? 2_000 : 200),
     );
-    const isResuming = step === 'running' && box.machines.get(id)?.power !== 'stopped';
+    const isResuming = step === 'running' && (box.machines.get(id)?.power ?? 'stopped') !== 'stopped';
     try {
       mayFail(host, box.ailments, 'hypervisor', step);
       if (step === 'copy' && box.ailments.areDisksAway) throw new Error('EIO');
-      if (!startingSteps.includes(step) || isResuming) return;
+      if (!programOfStep[step] || isResuming) return;
       requireWritable(box.ailments, step);
       mayFail(host, box.ailments, 'program', step);
+      await announce(box, programOfStep[step]);
     } catch (cause) {
       throw new ShoalError('INTERNAL', `QEMU has failed (${cause.message})`, { cause });
     }
+  };
+  qemu.checkPrograms = async () => {
+    for (const program of ['qemu', 'qemu-img']) await announce(box, program);
+  };
+  qemu.tryStart = async () => {
+    for (const step of ['define', 'running']) await qemu.onStep(step, 'trial');
+  };
+  const { setPermits } = qemu.guard;
+  qemu.guard.setPermits = async (permits) => {
+    if (box.ailments.isRunFull && Object.keys(permits.machines).length > 0)
+      throw systemError('ENOSPC', 'permits');
+    await setPermits(permits);
   };
   const { define, setPower } = qemu;
   qemu.define = (spec, signal) => {
@@ -127,6 +149,7 @@ export const simMachine = (well: Host, box: Box): Machine => {
   const startProgram = async (name) => {
     await pause(host, host.random.between(1, 10));
     mayFail(host, box.ailments, 'program', name);
+    await announce(box, name);
   };
   if (!host.shared.has('kernel')) host.shared.set('kernel', { onPlan: () => checkNoFallback(box) });
   const network = fakeNetwork(files, box.address, host.shared.get('kernel'), startProgram);

@@ -76,6 +76,11 @@ export const newSite = (cloud: Cloud, name: string) => {
     return token;
   };
 
+  /** A server in ERROR waits for its owner. */
+  const isGivenUp = async ({ code, subject }) =>
+    code === 'SERVER_DOWN' &&
+    (await site.call(admin, 'GET', `/compute/v2.1/servers/${subject.id}`)).json?.server?.status === 'ERROR';
+
   const optionsOf = (box, { capacity = '100G', zone }) => ({
     data: dataDirectory,
     hostName: box.name,
@@ -178,11 +183,10 @@ export const newSite = (cloud: Cloud, name: string) => {
           const health = await site.health();
           saw(health?.details.map(({ code, text }) => `${code}: ${text}`) ?? 'no answer');
           const isWhole = health?.hosts.alive === site.boxes.length && health.layout.settled;
-          return (
-            isWhole &&
-            (health.status === 'green' || (health.details.length > 0 && health.details.every(isExcused))) &&
-            health
-          );
+          if (!isWhole || health.status === 'green') return isWhole && health;
+          for (const found of health.details)
+            if (!isExcused(found) && !(await isGivenUp(found))) return false;
+          return health.details.length > 0 && health;
         },
         { law: 'True green', withinMs: 6 * minuteMs },
       ),

@@ -43,7 +43,7 @@ const addApiAddress = async (cloud: Cloud, outsideId: string) => {
   check(isRefused(await float(apiAddress)), 'Once', 'the one address has become a floating IP');
 };
 
-const addCommons = async (cloud: Cloud) => {
+export const addCommons = async (cloud: Cloud) => {
   const image = { name: 'common', disk_format: 'raw', container_format: 'bare', visibility: 'public' };
   const { id: imageId } = await must(cloud, 'POST', '/image/v2/images', image);
   await must(

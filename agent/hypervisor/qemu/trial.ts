@@ -1,0 +1,62 @@
+/**
+ * Tells a broken host from a broken server: a machine without an image, whose guest never runs, takes the same way as
+ * any other. Its folder has no machine's name, so no list shows it.
+ */
+import { hash } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { MiB } from '../../../proto/units.ts';
+import { findGuard } from '../guard.ts';
+import { programTimeoutMs } from '../limits.ts';
+import type { Guard, MachineSpec } from '../port.ts';
+import { runProgram } from '../program.ts';
+import { define, destroy } from './define.ts';
+import type { Machine } from './machine.ts';
+import { start } from './power.ts';
+import type { QemuPrograms } from './probe.ts';
+
+export const trialFolder = 'trial';
+
+/** The same after a restart, and another for each agent of a machine. */
+export const trialIdOf = (directory: string): string =>
+  `00000000-0000-4000-8000-${hash('sha256', directory).slice(0, 12)}`;
+
+const specOf = (id: string): MachineSpec => ({
+  id,
+  vcpus: 1,
+  memoryMiB: 16,
+  disks: [{ id: 'root', source: { kind: 'blank', sizeBytes: MiB } }],
+  nics: [],
+  hasAgentChannel: true,
+  configDrive: null,
+});
+
+/** Also for what an agent that died has left. */
+export const clearTrial = async (machine: Machine): Promise<void> => {
+  if (existsSync(machine.folder)) await destroy(machine);
+};
+
+export const tryStart = async (machine: Machine): Promise<void> => {
+  await clearTrial(machine);
+  try {
+    await start(machine, await define(machine, specOf(machine.id), new AbortController().signal), ['-S']);
+  } catch (cause) {
+    const { message } = cause as Error;
+    throw new Error(message.replace(`machine ${machine.id}`, 'a trial machine'), { cause });
+  } finally {
+    await clearTrial(machine);
+  }
+};
+
+export const checkPrograms = async (
+  { system, image }: QemuPrograms,
+  guard: Guard,
+  directory: string,
+): Promise<void> => {
+  // Each renewal starts it again if it has ended.
+  if (Object.keys(guard.permits().machines).length > 0 && !findGuard(directory))
+    throw new Error('the guard process, which needs nice and bash, does not run');
+  for (const program of [system, image]) {
+    const { status, stderr } = await runProgram(program, ['--version'], { timeoutMs: programTimeoutMs });
+    if (status !== 0) throw new Error(`${program} does not run: ${stderr || 'it gives no reason'}`);
+  }
+};

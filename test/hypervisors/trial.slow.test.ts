@@ -1,0 +1,26 @@
+/** The trial machine, with the real QEMU. */
+import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { delimiter, join } from 'node:path';
+import { findProgram } from '../../agent/hypervisor/program.ts';
+import { machinesDirectory, openDriver, withQemu } from './real-qemu.ts';
+
+withQemu('trial: it fails with the cause while qemu-img is broken, and leaves nothing', async (t) => {
+  const directory = machinesDirectory(t);
+  const programs = join(directory, '../programs');
+  const [broken, { PATH }] = [join(programs, 'broken'), process.env];
+  mkdirSync(programs);
+  const script = `#!/bin/sh\n[ -e "$(dirname "$0")/broken" ] && { echo no library >&2; exit 127; }\nexec ${await findProgram('qemu-img')} "$@"\n`;
+  writeFileSync(join(programs, 'qemu-img'), script, { mode: 0o755 });
+  process.env.PATH = programs + delimiter + PATH;
+  const driver = await openDriver(directory).finally(() => Object.assign(process.env, { PATH }));
+  const changed = [];
+  driver.onChange((id) => changed.push(id));
+
+  writeFileSync(broken, '');
+  await t.throwsAsync(driver.tryStart(), { message: 'Cannot make the disk of a trial machine: no library' });
+  await t.throwsAsync(driver.checkPrograms(), { message: /qemu-img does not run: no library$/ });
+  rmSync(broken);
+  await driver.checkPrograms();
+  await driver.tryStart();
+  t.deepEqual([readdirSync(directory), changed], [[], []]);
+});
