@@ -1,0 +1,214 @@
+/** What the sweep's laws leave open: who is blamed, what the errors say, and that other guests are left alone. */
+import test from 'ava';
+import { ShoalError } from '../../../../proto/error.ts';
+import { secondMs } from '../../../../proto/units.ts';
+import { check } from '../cloud.ts';
+import { runsOn } from '../guests.ts';
+import { hostOf } from '../workload/servers.ts';
+import { simulate } from './run.ts';
+import { openSeam } from './seams.ts';
+import { openTrio } from './trio.ts';
+
+/** `prepare` runs before the agents start, and `direct` gets its result. */
+const story = (title, direct, prepare = (_cloud) => {}) =>
+  test.serial(`unfit host: ${title}`, async (t) => {
+    const violation = await simulate(async (cloud) => {
+      const prepared = prepare(cloud);
+      const trio = await openTrio(cloud);
+      const findings = async (code) => (await trio.health()).details.filter((found) => found.code === code);
+      const untilFound = (code) => trio.until(`no ${code}`, async () => (await findings(code))[0]);
+      await direct(t, { ...trio, cloud, prepared, findings, untilFound });
+    });
+    t.is(violation, undefined);
+  });
+
+const qemuOn =
+  (...names) =>
+  (cloud) =>
+    names.map((name) => openSeam(cloud, name, 'program qemu', 'fails'));
+const breakAll = (seams) => seams.map((seam) => seam.break());
+
+/** Returns a set to which a test adds `HOST STEP` for the steps that fail for servers, and not for the trial. */
+const failingSteps = (cloud) => {
+  const failing = new Set();
+  cloud.onHypervisor.push((qemu, box) => {
+    const { onStep } = qemu;
+    qemu.onStep = async (step, id) => {
+      await onStep(step, id);
+      if (id !== 'trial' && failing.has(`${box.name} ${step}`)) throw new ShoalError('INTERNAL', 'No');
+    };
+  });
+  return failing;
+};
+
+const keepRunning = async (cloud, box, id) => {
+  for (; ; await cloud.sleep(secondMs / 4)) check(runsOn(box, id), 'Kept', `server ${id} is frozen or gone`);
+};
+
+story(
+  'with a broken QEMU it is named with the cause, keeps its guests, and holds up no maintenance',
+  async (t, { cloud, prepared, victim, witness, third, own, far, create, untilFound, until, show }) => {
+    void cloud.spawn(keepRunning(cloud, victim, own));
+    breakAll(prepared);
+    t.not(hostOf(cloud, await create()), victim);
+    t.like(await untilFound('HOST_SICK'), { reason: 'STARTS_FAILING', subject: { name: victim.name } });
+    t.regex((await untilFound('HOST_SICK')).text, /cannot .*qemu is broken/);
+    t.is((await cloud.site.operate('PATCH', `/hosts/${third.name}`, { maintenance: true })).status, 204);
+    await until('the server stays', () => hostOf(cloud, far) === witness);
+    t.is((await show(own)).status, 'ACTIVE');
+  },
+  qemuOn('a1'),
+);
+
+story(
+  'a request for that very host goes nowhere else, and its error names the host',
+  async (t, { prepared, victim, far, request, act, untilStatus }) => {
+    breakAll(prepared);
+    const { fault } = await untilStatus(await request({ host: victim.name }), 'ERROR');
+    t.regex(fault.message, /Host a1 cannot .*qemu is broken/);
+    const migration = { 'os-migrateLive': { host: victim.name, block_migration: 'auto' } };
+    await t.throwsAsync(act(far, migration), { message: /Host a1 cannot .*qemu is broken/ });
+  },
+  qemuOn('a1'),
+);
+
+story(
+  'if no host can start a server, it is in ERROR and named, and runs after the first repair',
+  async (t, { prepared, witness, own, crash, untilFound, untilRuns, show }) => {
+    breakAll(prepared);
+    crash(own);
+    t.is((await untilFound('SERVER_DOWN')).subject.id, own);
+    const { status, fault } = await show(own);
+    t.is(status, 'ERROR');
+    t.regex(fault.message, /Host a2 cannot .*Host a1 cannot/);
+    prepared[1].repair();
+    t.is(await untilRuns(own), witness);
+  },
+  qemuOn('a1', 'a2', 'a3'),
+);
+
+story(
+  'a server that fails on one host tries another, and one that fails on all blames none',
+  async (
+    t,
+    { cloud, prepared, victim, own, create, request, crash, untilRuns, untilStatus, untilFound, findings },
+  ) => {
+    prepared.add('a1 running');
+    t.not(hostOf(cloud, await create()), victim);
+    crash(own);
+    t.not(await untilRuns(own), victim);
+    prepared.add('a2 running').add('a3 running');
+    const everywhere = /^No \(on host a.\); No \(on host a.\); No \(on host a.\)$/;
+    t.regex((await untilStatus(await request({}), 'ERROR')).fault.message, everywhere);
+    crash(own);
+    t.regex((await untilStatus(own, 'ERROR')).fault.message, everywhere);
+    t.is((await untilFound('SERVER_DOWN')).subject.id, own);
+    t.deepEqual(await findings('HOST_SICK'), []);
+  },
+  failingSteps,
+);
+
+story(
+  'it keeps the memory of a suspended server that it cannot resume',
+  async (t, { cloud, prepared, victim, own, act, untilStatus, untilFound, untilRuns }) => {
+    await act(own, { suspend: null });
+    await untilStatus(own, 'SUSPENDED');
+    breakAll(prepared);
+    await act(own, { resume: null });
+    await untilFound('HOST_SICK');
+    await untilStatus(own, 'SUSPENDED');
+    prepared[0].repair();
+    await cloud.site.untilGreen();
+    await act(own, { resume: null });
+    t.deepEqual([await untilRuns(own), cloud.boots.get(own)], [victim, 1]);
+  },
+  qemuOn('a1'),
+);
+
+story(
+  'a server that may not leave waits in ERROR, and starts after the repair',
+  async (t, { prepared, victim, create, crash, untilStatus, untilRuns }) => {
+    const pinned = await create({ host: victim.name, metadata: { 'shoal:failover': 'false' } });
+    breakAll(prepared);
+    crash(pinned);
+    t.regex((await untilStatus(pinned, 'ERROR')).fault.message, /^Host a1 cannot .*qemu is broken/);
+    prepared[0].repair();
+    t.is(await untilRuns(pinned), victim);
+  },
+  qemuOn('a1'),
+);
+
+story(
+  'a maintenance asks a target that has failed last',
+  async (t, { cloud, prepared, witness, third, far, until }) => {
+    prepared.add('a1 twin');
+    t.is((await cloud.site.operate('PATCH', `/hosts/${third.name}`, { maintenance: true })).status, 204);
+    await until('the server stays', () => hostOf(cloud, far) === witness, 30 * secondMs);
+  },
+  failingSteps,
+);
+
+story('with /run full its servers leave, and it takes none until it can write a permit', async (t, scene) => {
+  const { cloud, victim, own, untilFound, untilRuns, findings } = scene;
+  victim.ailments.isRunFull = true;
+  t.regex((await untilFound('HOST_SICK')).text, /cannot renew the permits .*ENOSPC/);
+  t.not(await untilRuns(own), victim);
+  await cloud.sleep(60 * secondMs);
+  t.deepEqual([victim.machines.size, (await findings('HOST_SICK')).length], [0, 1]);
+  victim.ailments.isRunFull = false;
+  await cloud.site.untilGreen();
+});
+
+story(
+  'a sick one gives servers away without freezing a guest that must stay',
+  async (t, { cloud, prepared, victim, own, create, act, untilStatus, untilRuns, until, show }) => {
+    const pinned = await create({ host: victim.name, metadata: { 'shoal:failover': 'false' } });
+    const stopped = await create({ host: victim.name });
+    await act(stopped, { 'shoal-powerOff': null });
+    await untilStatus(stopped, 'SHUTOFF');
+    void cloud.spawn(keepRunning(cloud, victim, pinned));
+    prepared.break();
+    await until('a server stays', () => !victim.machines.has(own) && !victim.machines.has(stopped));
+    t.not(await untilRuns(own), victim);
+    await cloud.sleep(60 * secondMs);
+    t.is((await show(stopped)).status, 'SHUTOFF');
+  },
+  (cloud) => openSeam(cloud, 'a1', 'programs.run', 'fails'),
+);
+
+story('a server that was given up after crashes is named until it is stopped', async (t, scene) => {
+  const { cloud, own, crash, act, untilRuns, untilFound, until, health } = scene;
+  for (let count = 0; count < 4; count++) crash((await untilRuns(own)) && own);
+  t.regex((await untilFound('SERVER_DOWN')).text, /again and again/);
+  await act(own, { 'os-stop': null });
+  await until('no green', async () => (await health()).status === 'green');
+  t.is(hostOf(cloud, own), undefined);
+});
+
+story(
+  'a server of a dead host that no other can start is named',
+  async (t, { prepared, third, far, untilFound, until, findings }) => {
+    breakAll(prepared);
+    await until('two hosts are fit', async () => (await findings('HOST_SICK')).length === 2);
+    third.cutPower();
+    t.is((await untilFound('SERVER_DOWN')).subject.id, far);
+  },
+  qemuOn('a1', 'a2'),
+);
+
+story(
+  'a start that hangs and then goes on runs no second guest',
+  async (t, { cloud, prepared, victim, own, crash, untilRuns }) => {
+    prepared.gate = Promise.withResolvers();
+    crash(own);
+    t.not(await untilRuns(own), victim);
+    prepared.gate.resolve();
+    await cloud.site.untilGreen();
+    t.false(victim.machines.has(own));
+  },
+  (cloud) => {
+    const held = {};
+    cloud.onProgram.push((program, box) => program === 'qemu' && box.name === 'a1' && held.gate?.promise);
+    return held;
+  },
+);
