@@ -1,12 +1,12 @@
 /** The everyday actions on a server: `shoal server start`, `stop`, `resize` and others. */
 import type { Command } from 'commander';
-import { flavorForResize } from '../../proto/client/size.ts';
+import { flavorForResize, growsInPlace } from '../../proto/client/size.ts';
 import type { Client } from '../client.ts';
 import { images } from '../image/images.ts';
-import { printList } from '../output.ts';
+import { printList, say } from '../output.ts';
 import { find, findId } from '../resource/kind.ts';
 import { flavors } from '../server/flavors.ts';
-import { act, historyOf } from '../server/instance-actions.ts';
+import { act, historyOf, lastGrowth } from '../server/instance-actions.ts';
 import { servers } from '../server/servers.ts';
 import { requireSize, type SizeOptions, wantedSize, withSizeOptions } from '../server/size.ts';
 import { type Wait, waitOption, waitUntil } from '../wait.ts';
@@ -50,13 +50,19 @@ const verbs: Readonly<Record<string, Verb>> = {
   shelve: plain('shelve', 'stop a server and free its host'),
   unshelve: plain('unshelve', 'start a shelved server on any host'),
   resize: {
-    description: 'restart a server with another flavor or size; then confirm or revert',
+    description:
+      'restart a server with another flavor or size, then confirm or revert; --disk alone grows a replicated disk while it runs',
     addOptions: (command) => requireSize(withSizeOptions(command, "the server's own")),
     async body(options, api, serverId) {
       const size = wantedSize(options);
       const named = options.flavor === undefined ? undefined : await find(api, flavors, options.flavor);
-      const flavorRef = (size ? await flavorForResize(api, serverId, size, named) : named)?.id;
-      return { resize: { flavorRef } };
+      const flavor = size ? await flavorForResize(api, serverId, size, named) : named;
+      if (named || !flavor || !(await growsInPlace(api, serverId, flavor)))
+        return { resize: { flavorRef: flavor?.id } };
+      say(
+        'The root disk grows in place, with nothing to confirm. Grow its partition in the guest, or reboot a cloud image.',
+      );
+      return { 'shoal-growRootDisk': { flavorRef: flavor.id } };
     },
   },
   confirm: plain('confirmResize', 'keep the result of a resize or migration'),
@@ -97,6 +103,9 @@ export const actionCommands = (server: Command): void => {
     addOptions?.(command);
     changing(command, servers, async (api, [wanted = ''], options: Options) => {
       const { id } = await find(api, servers, wanted);
+      // Scripts confirm every resize.
+      const growth = name === 'confirm' ? await lastGrowth(api, id) : undefined;
+      if (growth) return { id, until: growth };
       const { pending } = await act(api, id, await body(options, api, id));
       return { id, until: pending };
     });

@@ -151,3 +151,11 @@ export const flavorForResize = async (
     );
   return flavorOfSize(api, completed(wanted, completed(server.flavor, sizeMin)), { base, projectId });
 };
+
+/** Whether the server can take this flavor without a restart: only its replicated root disk would grow. */
+export const growsInPlace = async (api: Api, serverId: string, flavor: Flavor): Promise<boolean> => {
+  const { flavor: had } = (await api.compute.call('GET /servers/:serverId', { serverId })).server;
+  if (flavor.vcpus !== had.vcpus || flavor.ram !== had.ram || flavor.disk <= (had.disk ?? 0)) return false;
+  if (!hasSettings(flavor, had)) return false;
+  return (await api.compute.call('GET /servers/:serverId/shoal-disks', { serverId })).growable === true;
+};

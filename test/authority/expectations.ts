@@ -98,6 +98,7 @@ const compute = [
   onServer(writers, 'reboot', { type: 'HARD' }),
   onServer(writers, 'rebuild', { imageRef: '$publicImage' }),
   onServer(writers, 'resize', { flavorRef: '$publicFlavor' }),
+  onServer(writers, 'shoal-growRootDisk', { flavorRef: '$publicFlavor' }),
   onServer(
     writers,
     `lock unlock pause unpause suspend resume rescue unrescue shelve unshelve

@@ -21,9 +21,10 @@ import { failed } from '../record/server-state.ts';
 import { trustedCaller } from '../record/volume-disks.ts';
 import { failedRewind, type RewindParts, runRewind } from '../rewind/rewind-job.ts';
 import { bindingOf } from '../server/server-ports.ts';
+import { type GrowParts, runGrowJob } from './grow-job.ts';
 import { runHardwareJob } from './hardware-job.ts';
 
-export interface JobParts extends RewindParts {
+export interface JobParts extends RewindParts, Pick<GrowParts, 'serverQuota'> {
   readonly members: Members;
   readonly selfCheck?: SelfCheck;
   readonly agentCalls: Pick<AgentCalls, 'withFrozen'>;
@@ -151,6 +152,7 @@ const runners: { readonly [Kind in Job['kind']]: Run<Kind> } = {
   reimage,
   rewind: runRewind,
   hardware: runHardwareJob,
+  grow: runGrowJob,
   suspend,
   resume,
   offload,

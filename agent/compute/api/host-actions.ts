@@ -2,11 +2,18 @@
 
 import { asShoalError, ShoalError } from '../../../proto/error.ts';
 import { type HostId, newUuid } from '../../../proto/ids.ts';
-import { ChangePassword, Rescue, Resize, Unshelve } from '../../../proto/rest/compute/action.ts';
+import {
+  ChangePassword,
+  GrowRootDisk,
+  Rescue,
+  Resize,
+  Unshelve,
+} from '../../../proto/rest/compute/action.ts';
 import { textOf } from '../../base/text.ts';
 import type { Call } from '../../http/frame.ts';
 import { principalOf } from '../../http/port.ts';
 import { drawPassword } from '../create/create-server.ts';
+import { checkGrowth } from '../disk/root-growth.ts';
 import { checkRootFits } from '../disk/root-size.ts';
 import { bad, badRequestOn } from '../errors.ts';
 import { checkFlavorSpecs, checkPropertiesAgree, checkWithFlavor } from '../hardware/flavor-hardware.ts';
@@ -25,7 +32,7 @@ import {
 } from '../record/action-transitions.ts';
 import { deviceNamesOf, refuseWithDevices } from '../record/passed-devices.ts';
 import { bootKey } from '../record/records.ts';
-import type { Server } from '../record/server.ts';
+import type { Flavor, Server } from '../record/server.ts';
 import type { ActionName } from '../record/state-table.ts';
 import { checkImageFits, checkMemoryFits } from '../server/server-request.ts';
 import { listAction, requireAllowed } from '../server/submit.ts';
@@ -126,11 +133,29 @@ const unshelve: Act<Unshelve> = async (context, request, value) => {
   return {};
 };
 
+const flavorOf = ({ flavors }: Context, request: Call, ref: Resize['flavorRef']): Promise<Flavor> =>
+  flavors.forServer(principalOf(request), textOf(ref).replace(/^.*\//, '')).catch(badRequestOn('NOT_FOUND'));
+
+const growRootDisk: Act<GrowRootDisk> = async (context, request, { flavorRef }) => {
+  context.formats.require('rootDiskGrowth', 'grow a root disk in place');
+  const server = await serverIn(context, request);
+  const flavor = await flavorOf(context, request, flavorRef);
+  const begin = (current: Server): Server => {
+    checkGrowth(current, flavor);
+    return { ...current, job: { kind: 'grow', flavor } };
+  };
+  await beginTask(context, request, 'growRootDisk', begin, async () => {
+    checkGrowth(server, flavor);
+    await checkRootFits(context, server, flavor);
+    await context.serverQuota.resize(server, flavor);
+  });
+  return {};
+};
+
 const resize: Act<Resize> = async (context, request, { flavorRef, 'OS-DCF:diskConfig': diskConfig }) => {
-  const { flavors, moves, serverQuota } = context;
-  const [principal, server] = [principalOf(request), await serverIn(context, request)];
-  const flavorId = textOf(flavorRef).replace(/^.*\//, '');
-  const flavor = await flavors.forServer(principal, flavorId).catch(badRequestOn('NOT_FOUND'));
+  const { moves, serverQuota } = context;
+  const server = await serverIn(context, request);
+  const flavor = await flavorOf(context, request, flavorRef);
   requireAllowed(context.members, request, server, 'resize');
   // A copy has its original's flavor without the devices.
   const hasSameDevices = deviceNamesOf(flavor).join() === deviceNamesOf(server.flavor).join();
@@ -184,5 +209,6 @@ export const hostActions: Readonly<Record<string, Action>> = {
   shelveOffload: { run: shelveOffload, isAdminOnly: true },
   unshelve: { run: unshelve, body: Unshelve },
   resize: { run: resize, body: Resize },
+  'shoal-growRootDisk': { run: growRootDisk, body: GrowRootDisk },
   trigger_crash_dump: { run: triggerCrashDump, since: 17 },
 };

@@ -101,6 +101,7 @@ const featureOf: Readonly<Record<string, string>> = {
   evacuate: 'move',
   'os-migrateLive': 'move',
   'shoal-convertDisks': 'nbd',
+  'shoal-growRootDisk': 'nbd',
 };
 
 /** Nova's other actions. */

@@ -6,6 +6,7 @@ import { hasParameter } from '../../../proto/rest/compute/versions.ts';
 import type { Call } from '../../http/frame.ts';
 import { limitIn, refuse } from '../../http/list/page.ts';
 import { principalOf } from '../../http/port.ts';
+import { hasReplicatedRoot } from '../disk/root-growth.ts';
 import type { Migration } from '../move/migration-log.ts';
 import { disksOf, failsOver } from '../record/disks.ts';
 import { isLeaving } from '../record/move-transitions.ts';
@@ -198,6 +199,7 @@ export const migrationHandlers = {
       state,
       size_bytes: sizeBytes,
     }));
-    return { body: { failover: failsOver(server), disks } };
+    const growable = context.formats.has('rootDiskGrowth') && hasReplicatedRoot(server);
+    return { body: { failover: failsOver(server), growable, disks } };
   },
 } as const satisfies Partial<Handlers>;

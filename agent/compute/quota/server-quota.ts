@@ -4,6 +4,7 @@ import { ShoalError } from '../../../proto/error.ts';
 import type { Formats } from '../../membership/formats.ts';
 import type { Volumes } from '../../volume/port.ts';
 import { unsizedRootGiBMax } from '../limits.ts';
+import { isBusy } from '../record/outcomes.ts';
 import { projectServers, type Records } from '../record/records.ts';
 import type { Flavor, Server } from '../record/server.ts';
 import type { Account, Item, Ledger } from './ledger.ts';
@@ -18,8 +19,8 @@ export interface ServerQuota {
   /** Call it after the server's record is written. Idempotent. Throws FORBIDDEN. */
   admit(server: Counted): Promise<void>;
   /**
-   * Counts the larger of both flavors, and throws FORBIDDEN if that does not fit. Call it while the server has a task
-   * or a move. Once it has neither, it counts with the flavor in its record again.
+   * Counts the larger of both flavors, and throws FORBIDDEN if that does not fit. Call it while the server has a task,
+   * a job or a move. Once it has none, it counts with the flavor in its record again.
    */
   resize(server: Counted, flavor: Flavor): Promise<void>;
   isAdmitted(server: Server): Promise<boolean>;
@@ -79,7 +80,7 @@ export const openServerQuota = (parts: {
         .map((server) => ({
           ...itemOf(server),
           isExempt: !server.needsAdmission,
-          isChanging: server.taskState !== null || server.move !== undefined,
+          isChanging: isBusy(server) || server.move !== undefined,
         })),
   });
   const accountOf = async (projectId: string): Promise<Account> =>

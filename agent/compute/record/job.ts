@@ -1,5 +1,6 @@
 import type { SnapshotRef } from '../../disk/port.ts';
 import type { Hardware } from '../../hypervisor/port.ts';
+import type { Flavor } from './flavor.ts';
 
 /** Gives disks the content that they had at a restore point. */
 export interface RewindJob {
@@ -22,6 +23,12 @@ export interface HardwareJob {
   readonly updatesCertificates?: true;
 }
 
+/** Gives the server a flavor that differs only in its larger root disk. The server has no task state meanwhile. */
+export interface GrowJob {
+  readonly kind: 'grow';
+  readonly flavor: Flavor;
+}
+
 /**
  * Work that a server's host does once, on request. The record holds the job until it is done, so a restarted agent or
  * the server's next host does it again from the start.
@@ -38,5 +45,6 @@ export type Job =
     }
   | RewindJob
   | HardwareJob
+  | GrowJob
   /** `offload` gives up the host of a shelved server, once the server's task has ended. */
   | { readonly kind: 'suspend' | 'resume' | 'offload' };

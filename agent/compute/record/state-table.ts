@@ -100,6 +100,9 @@ export const rules = {
   rebuild: diskTask('Rebuild', 'rebuild', ['active', 'stopped', 'error']),
   rewind: diskTask('Rewind', 'rewind', ['active', 'stopped', 'error'], { note: "shoal's own." }),
   resize: diskTask('Resize', 'resize', ['active', 'stopped']),
+  growRootDisk: diskTask('Grow the root disk', 'growRootDisk', ['active', 'paused', 'stopped'], {
+    note: "shoal's own.",
+  }),
   migrate: diskTask('Cold migration', 'migrate', ['active', 'stopped']),
   confirmResize: {
     title: 'Confirm a resize',

@@ -45,6 +45,9 @@ export const Resize = Type.Object(
 );
 export type Resize = Static<typeof Resize>;
 
+export const GrowRootDisk = Type.Object({ flavorRef: Resize.properties.flavorRef }, Strict);
+export type GrowRootDisk = Static<typeof GrowRootDisk>;
+
 export const CreateImage = Type.Object({ name: Name, metadata: Type.Optional(Metadata) }, Strict);
 export type CreateImage = Static<typeof CreateImage>;
 

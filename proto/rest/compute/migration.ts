@@ -51,6 +51,8 @@ export type Evacuate = Static<typeof Evacuate>;
 
 const ServerDisks = Type.Object({
   failover: Type.Boolean(),
+  /** Whether `shoal-growRootDisk` works for this server. Agents before 0.12.0 leave it out. */
+  growable: Type.Optional(Type.Boolean()),
   disks: Type.Array(
     Type.Object({
       id: Type.String(),

@@ -155,7 +155,7 @@ test('a server shows its disks, topology and SSH forward to its project, and its
   const { cloud, host, user, admin, id, path, answers, store } = await setUp(t);
   const disks = [{ id: 'root', role: 'root', storage: 'local', state: 'attached', size_bytes: 2 ** 30 }];
   for (const [part, expected] of Object.entries({
-    'shoal-disks': { failover: false, disks },
+    'shoal-disks': { failover: false, growable: false, disks },
     topology: { nodes: [], pagesize_kb: null },
     'shoal-ssh-forward': { ssh_forward: null },
     'os-server-password': { password: '' },

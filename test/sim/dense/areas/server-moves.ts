@@ -1,4 +1,6 @@
 /** The actions that replace, copy or move a server's disks. */
+import { isDeepStrictEqual } from 'node:util';
+import { customName } from '../../../../proto/custom-size.ts';
 import { type Area, inApi, newEntries, on } from '../action.ts';
 import { any, like } from '../compare.ts';
 import { volumesOf } from '../disks.ts';
@@ -90,6 +92,22 @@ const actions = Object.fromEntries([
         beginResize(server, flavorOf(flavor));
         moves(server, false);
       },
+    };
+  }),
+  act('shoal-growRootDisk', 'ACTIVE PAUSED SHUTOFF', (turn, server) => {
+    const { vcpus, ram, disk, extra_specs } = server.flavor;
+    const base = turn.model.get('flavor', 'small');
+    const size = { vcpus, ram, disk: disk + (turn.random.chance(0.8) ? 1 : 0) };
+    return {
+      value: { flavorRef: customName(base.id, size) },
+      refused:
+        !server.image ||
+        isLocal(turn.cloud, server) ||
+        size.disk === disk ||
+        !isDeepStrictEqual(extra_specs, base.extra_specs),
+      may: /gigabytes/,
+      effect: () =>
+        Object.assign(server, { flavor: flavorOf({ ...base, ...size, name: customName(base.name, size) }) }),
     };
   }),
   act(

@@ -1,0 +1,37 @@
+/** A root disk that grows in place. The flavor changes with it, so all that goes by the flavor stays right. Pure. */
+import { isDeepStrictEqual } from 'node:util';
+import { GiB } from '../../../proto/units.ts';
+import { bad } from '../errors.ts';
+import { disksOf, pluggedDisksOf, rootOf } from '../record/disks.ts';
+import type { Flavor, Server } from '../record/server.ts';
+
+export const hasReplicatedRoot = (server: Server): boolean =>
+  pluggedDisksOf(server).some(({ role, storage }) => role === 'root' && storage === 'replicated');
+
+const machineOf = ({ vcpus, memoryMiB, ephemeralGiB, swapMiB, extraSpecs }: Flavor) => [
+  vcpus,
+  memoryMiB,
+  ephemeralGiB,
+  swapMiB,
+  Object.entries(extraSpecs).sort(),
+];
+
+/** Throws BAD_REQUEST. */
+export const checkGrowth = (server: Server, flavor: Flavor): void => {
+  const refusal = (why: string): Error => bad(`Cannot grow the root disk of instance ${server.id}: ${why}.`);
+  if (rootOf(server).storage === 'volume') throw refusal('it is a volume. Extend the volume instead');
+  if (!hasReplicatedRoot(server)) throw refusal('it is local. Resize the server instead');
+  if (flavor.diskGiB <= server.flavor.diskGiB)
+    throw refusal(`it has ${server.flavor.diskGiB} GiB, and flavor ${flavor.name} has no more`);
+  if (!isDeepStrictEqual(machineOf(flavor), machineOf(server.flavor)))
+    throw refusal(`flavor ${flavor.name} differs in more than its disk. Resize the server instead`);
+};
+
+/** Idempotent. */
+export const withGrownRoot = (server: Server, flavor: Flavor): Server => {
+  const { id } = rootOf(server);
+  const disks = disksOf(server).map((disk) =>
+    disk.id === id ? { ...disk, sizeBytes: flavor.diskGiB * GiB } : disk,
+  );
+  return { ...server, flavor, disks };
+};
