@@ -1,5 +1,6 @@
 /** The services that tenants use, and their listeners. Nothing listens yet. */
 
+import { firstFormat } from '../../proto/format.ts';
 import { openRestoreTables, type RestoreTables } from '../backup/restore/running/records.ts';
 import type { Site } from '../backup/site/open-site.ts';
 import { serveBalancerApi } from '../balancer/api/serve.ts';
@@ -22,6 +23,7 @@ import { rotatingSigner } from '../identity/rotating-signer.ts';
 import { openImages } from '../image/open-images.ts';
 import type { Images } from '../image/port.ts';
 import type { Zones } from '../membership/availability-zones.ts';
+import { levelHas } from '../membership/features.ts';
 import { recentHosts } from '../membership/storage-room.ts';
 import { serveNetworkApi } from '../network/api/serve.ts';
 import { type NetworkService, openNetwork } from '../network/open-network.ts';
@@ -226,6 +228,7 @@ export const openServices = async (core: Core): Promise<Services> => {
       system: machine.hypervisor,
       hold: site,
       selfCheck: core.selfCheck,
+      replicatesByDefault: levelHas(core.cluster.foundedFormat ?? firstFormat, 'replicatedByDefault'),
     },
     {
       directory,

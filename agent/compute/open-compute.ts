@@ -119,6 +119,8 @@ export interface ComputeParts {
   readonly hold?: GuestHold;
   readonly system?: ComputeSystem;
   readonly selfCheck?: SelfCheck;
+  /** New servers get replicated disks also on one or two hosts. */
+  readonly replicatesByDefault?: boolean;
 }
 
 export interface ComputeSettings extends CpuSettings, RoomSettings, RegistrySettings {

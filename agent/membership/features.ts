@@ -190,6 +190,11 @@ export const featureTable = {
   unmanagedNetworks: [12, 'A LAN whose addresses are left to its own DHCP server'],
   /** An older host does not know the job. */
   rootDiskGrowth: [12, 'Growing a root disk while its server runs'],
+  /** It goes by the level at which the cluster was created, so that an upgrade changes no default. */
+  replicatedByDefault: [
+    12,
+    'In a cluster that was created at this level, replicated disks from the first host on',
+  ],
 } as const satisfies Record<string, readonly [level: number, title: string]>;
 
 export type Feature = keyof typeof featureTable;

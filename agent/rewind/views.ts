@@ -29,7 +29,7 @@ const projectView = async (context: Context, projectId: string): Promise<Timelin
   ...(await spaceOf(context, projectId)),
 });
 
-/** On one or two hosts a default policy would otherwise cover no server, without a word. */
+/** With local disks a default policy would otherwise cover no server, without a word. */
 export const projectAnswer = async (context: Context, projectId: string) => {
   const view = await projectView(context, projectId);
   const servers = view.policy === 'off' ? [] : await context.servers.list(projectId);

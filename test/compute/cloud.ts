@@ -388,6 +388,7 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
           journal,
           http,
           hold: options.hold,
+          replicatesByDefault: options.replicatesByDefault,
           system: {
             ...computeSystem,
             gauges,

@@ -7,6 +7,7 @@ import type { Call } from '../../http/frame.ts';
 import { limitIn, refuse } from '../../http/list/page.ts';
 import { principalOf } from '../../http/port.ts';
 import { hasReplicatedRoot } from '../disk/root-growth.ts';
+import { failoverHostsMin } from '../limits.ts';
 import type { Migration } from '../move/migration-log.ts';
 import { disksOf, failsOver } from '../record/disks.ts';
 import { isLeaving } from '../record/move-transitions.ts';
@@ -200,6 +201,7 @@ export const migrationHandlers = {
       size_bytes: sizeBytes,
     }));
     const growable = context.formats.has('rootDiskGrowth') && hasReplicatedRoot(server);
-    return { body: { failover: failsOver(server), growable, disks } };
+    const failover = failsOver(server) && context.members.list().length >= failoverHostsMin;
+    return { body: { failover, growable, disks } };
   },
 } as const satisfies Partial<Handlers>;

@@ -7,13 +7,9 @@ import { badMapping, type Mapping } from './block-devices.ts';
 /** A flavor's extra spec, `local` or `replicated`. It covers all of a server's own disks. */
 export const storageKey = 'shoal:root_disk';
 
-/** With fewer hosts the survivors of a failure have no quorum, so replication would not bring a server back. */
-const replicatingHostsMin = 3;
-
-export const storageFor = ({ extraSpecs }: Flavor, hostCount: number): OwnDisk['storage'] => {
+export const storageFor = ({ extraSpecs }: Flavor, byDefault: OwnDisk['storage']): OwnDisk['storage'] => {
   const asked = extraSpecs[storageKey];
-  if (asked === 'local' || asked === 'replicated') return asked;
-  return hostCount >= replicatingHostsMin ? 'replicated' : 'local';
+  return asked === 'local' || asked === 'replicated' ? asked : byDefault;
 };
 
 interface Blank {

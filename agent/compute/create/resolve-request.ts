@@ -18,6 +18,7 @@ import {
 } from '../hardware/flavor-hardware.ts';
 import { resolveHardware } from '../hardware/image-hardware.ts';
 import type { KeyPairs } from '../key-pair/key-pairs.ts';
+import { failoverHostsMin } from '../limits.ts';
 import { chooseDriver, type DriverChoice } from '../place/choose-driver.ts';
 import type { FleetStore } from '../place/fleet.ts';
 import type { Groups } from '../place/groups.ts';
@@ -66,6 +67,7 @@ export interface ResolveParts {
   readonly fleet: FleetStore;
   readonly groups: Groups;
   readonly quotas: Quotas;
+  readonly replicatesByDefault?: boolean;
 }
 
 export interface Resolved extends Pick<Server, 'flavor' | 'image' | 'hardware' | 'key' | 'driver'> {
@@ -222,15 +224,21 @@ export const openResolveRequest = (parts: ResolveParts) => {
           flavor,
           disks: ownDisksOf(flavor, undefined, disks.mappings, 'local'),
         }),
-        ...(storageFor(flavor, 1) === 'replicated' || planVolumes(disks.mappings).length > 0 ? ['nbd'] : []),
+        ...(storageFor(flavor, 'local') === 'replicated' || planVolumes(disks.mappings).length > 0
+          ? ['nbd']
+          : []),
       ],
       nics: nicRequestsOf(asked, countsOf(asked).max),
       hasSecurityGroups: securityGroupsOf(asked).length > 0,
     });
     if (driver) formats.require('otherHypervisors', 'create a server on another hypervisor than QEMU');
+    const replicates = parts.replicatesByDefault || members.list().length >= failoverHostsMin;
     return {
       ...{ ...disks, flavor, zone, groupId, key, driver },
-      storage: storageFor(flavor, driver || !formats.has('replicatedDisks') ? 1 : members.list().length),
+      storage: storageFor(
+        flavor,
+        driver || !formats.has('replicatedDisks') || !replicates ? 'local' : 'replicated',
+      ),
       hints: hostId ? { ...hints, only: (hints.only ?? [hostId]).filter((id) => id === hostId) } : hints,
       // Last, because it may create the project's default network.
       nics: await planNics(principal, asked, nics),
