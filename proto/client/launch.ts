@@ -111,6 +111,8 @@ export interface ServerSpec
   readonly volumeId?: string | undefined;
   /** An ISO image for a CD drive that does not boot. */
   readonly cdromId?: string | undefined;
+  /** Of an empty second disk: a volume that is deleted with the server. */
+  readonly dataDiskGiB?: number | undefined;
   /** Default: the project's network. */
   readonly networkIds?: readonly string[] | undefined;
   /** Its address on the first of those. Default: a free one. */
@@ -132,7 +134,7 @@ const releasing =
 
 /** Returns the server's id. `reserved` is a floating IP for `connectFloatingIp`, which a failure releases. */
 export const createServer = async (api: Api, spec: ServerSpec, reserved?: FloatingIp): Promise<string> => {
-  const { volumeId: uuid, cdromId, networkIds, fixedIp, groups, ...fields } = spec;
+  const { volumeId: uuid, cdromId, dataDiskGiB, networkIds, fixedIp, groups, ...fields } = spec;
   const root = { uuid, source_type: 'volume', destination_type: 'volume', boot_index: 0 } as const;
   const cdrom = {
     uuid: cdromId,
@@ -140,7 +142,16 @@ export const createServer = async (api: Api, spec: ServerSpec, reserved?: Floati
     destination_type: 'local',
     device_type: 'cdrom',
   } as const;
-  const devices = [root, cdrom].filter((device) => device.uuid !== undefined);
+  const data = {
+    source_type: 'blank',
+    destination_type: 'volume',
+    volume_size: dataDiskGiB,
+    delete_on_termination: true,
+  } as const;
+  const devices = [
+    ...[root, cdrom].filter((device) => device.uuid !== undefined),
+    ...(dataDiskGiB ? [data] : []),
+  ];
   const server = {
     ...fields,
     block_device_mapping_v2: devices.length > 0 ? devices : undefined,

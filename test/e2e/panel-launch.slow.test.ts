@@ -82,7 +82,7 @@ test("a new member's first server needs no upload, and has any size within the q
   await launch(page, { Name: 'web', vCPUs: '1.5', 'Memory in MiB': '128' });
   await see(errorAt(page, 'vcpus'), 'Give a whole number');
   await see(errorAt(page, 'ram'), 'It needs at least 512.');
-  await launch(page, { vCPUs: '255', 'Memory in MiB': '1.5G', 'Disk in GiB': '7' });
+  await launch(page, { vCPUs: '255', 'Memory in MiB': '1.5 GB', 'Disk in GiB': '7GB' });
   await see(errorAt(page, 'source'), 'cannot download debian-13');
 
   const isUp = await startMirror(t);
@@ -118,16 +118,27 @@ test('a server is resized by one number, and its priority is set and reset', asy
   await see(page, '50 (default)');
 });
 
-test('a server is cloned once its disks are replicated', async (t) => {
+test('the Hardware tab grows the root disk of a running server', async (t) => {
   const page = await panels.as('nemo');
-  await choose(page, null, 'Clone');
-  t.regex(await tryDialog(page), /Clones need replicated disks/);
-  await click(page, 'Cancel');
-  await submit(page, 'Power off');
-  await click(page, 'Replicate disks');
+  await openTab(page, 'Hardware');
+  for (const text of ['1.5 GiB', 'Root: 7 GiB, replicated']) await see(cardOf(page, 'vCPUs'), text);
+  await click(page, 'Grow root disk');
+  t.regex(await tryDialog(page, { 'Size in GiB': '7' }), /at least 8/);
+  await finishDialog(page, { 'Size in GiB': '30 GB' });
+  await see(page, 'Root: 30 GiB, replicated');
+  t.like(await serverNamed(page, 'web'), { status: 'ACTIVE', flavor: { vcpus: 5, disk: 30 } });
+  t.deepEqual(await inspect(page, 'hardware with its size'), []);
+  await click(page, 'More actions');
+  await page.getByRole('group', { name: 'Copies' }).getByRole('menuitem', { name: 'Clone' }).waitFor();
+  t.deepEqual(await inspect(page, 'more actions'), []);
+  await page.keyboard.press('Escape');
+  await openTab(page, 'Overview');
+});
+
+test('a server is cloned on a cluster of one host', async (t) => {
+  const page = await panels.as('nemo');
   await see(page, /^Replicated/);
-  await click(page, 'Start');
-  await hasStatus(page, 'Running');
+  t.notRegex(await cardOf(page, 'Details').textContent(), /restarts elsewhere/);
   await choose(page, null, 'Clone');
   await finishDialog(page, { Name: 'twin', 'Leave it stopped': true });
   await page.getByRole('heading', { name: 'twin' }).waitFor();
@@ -146,10 +157,17 @@ test('a server goes directly on the LAN once an admin allows it, and the LAN cou
   const before = Number.parseInt(await free.textContent(), 10);
   await submit(admin, 'Allow a project', { Project: 'reef' });
   await visit(page, 'launch');
-  await launch(page, { Name: 'nas', Network: 'Directly on the LAN: public' });
+  const [{ allocation_pools }] = (await request(admin, 'GET', '/network/v2.0/subnets')).subnets.filter(
+    ({ network_id }) => admin.url().endsWith(network_id),
+  );
+  const [{ end }] = allocation_pools;
+  await launch(page, { Name: 'nas', Network: 'Directly on the LAN: public', Address: '198.51.100.7' });
+  await see(errorAt(page, 'address'), 'outside the ranges');
+  t.deepEqual(await inspect(page, 'launch on the LAN'), []);
+  await launch(page, { Address: end, Firmware: 'UEFI', 'Second disk in GiB': '2 GB' });
   await hasStatus(page, 'Running');
   const [{ addr }, ...others] = (await serverNamed(page, 'nas')).addresses.public;
-  t.deepEqual(others, []);
+  t.deepEqual([addr, others], [end, []]);
   await see(page, `debian@${addr}`);
   t.is(await page.getByRole('button', { name: 'Add floating IP' }).count(), 0);
   await see(row(admin, 'nas'), addr);
@@ -158,6 +176,25 @@ test('a server goes directly on the LAN once an admin allows it, and the LAN cou
   await choose(admin, 'reef', 'Disallow');
   t.regex(await tryDialog(admin), /still has servers/);
   await click(admin, 'Cancel');
+  await openTab(page, 'Hardware');
+  await see(page.locator('.facts'), 'UEFI');
+  await see(page.locator('tbody'), '2 GiB');
+});
+
+test('an admin leaves the addresses to the LAN, and a server then has none from the cloud', async (t) => {
+  const [page, admin] = [await panels.as('nemo'), await panels.as('admin')];
+  await click(admin, 'Change addressing');
+  await fill(admin.getByRole('dialog'), { 'Addresses come from': "The LAN's DHCP server, or the guest" });
+  await see(admin, 'no security groups');
+  t.deepEqual(await inspect(admin, 'addressing'), []);
+  await finishDialog(admin);
+  await visit(page, 'launch');
+  await fill(formOf(page), { Name: 'free', Network: 'Directly on the LAN: public' });
+  await see(page, 'no security group protects the server');
+  await launch(page);
+  await see(page, 'The LAN or the guest chooses its address.');
+  await request(page, 'DELETE', `/compute/v2.1/servers/${(await serverNamed(page, 'free')).id}`);
+  await openRow(page, 'servers', 'nas');
 });
 
 test('a member restores a server from its own backups', async (t) => {
@@ -200,6 +237,15 @@ test('an ISO is uploaded in the launch form, which keeps its input and leads to 
   t.like(await serverNamed(page, 'desk'), { key_name: null, flavor: { disk: 12 } });
   await openTab(page, 'Hardware');
   for (const text of ['setup', 'drivers', 'UEFI']) await see(page.locator('.facts'), text);
+
+  const { image } = await serverNamed(page, 'desk');
+  const { key_name } = await serverNamed(page, 'web');
+  const server = { name: 'keyed', imageRef: image.id, flavorRef: '1', key_name };
+  const { id } = (await request(page, 'POST', '/compute/v2.1/servers', { server })).server;
+  await visit(page, `servers/${id}`);
+  await see(page, 'Install its system in the console first');
+  t.notRegex(await cardOf(page, 'Connect').textContent(), /key pair|chmod/);
+  await request(page, 'DELETE', `/compute/v2.1/servers/${id}`);
 });
 
 test('the first page begins with the cluster for an admin, and with their servers for a member', async (t) => {

@@ -72,9 +72,10 @@ test('a group gives its members its roles, until they leave it', async (t) => {
 
 test("an admin sees who owns another project's server, and works on it", async (t) => {
   const [nemo, page] = [await panels.as('nemo'), await panels.as('admin')];
+  await panels.cloud.shoalOk('flavor', 'set', 'm1.tiny', '--spec', 'shoal:root_disk=local');
   await visit(nemo, 'launch');
   await submit(nemo, 'Upload image', { 'Image file': fileOf('tiny.raw', Buffer.alloc(4096, 1)) });
-  await fill(nemo.locator('main form'), { Name: 'web', 'SSH key': 'No key' });
+  await fill(nemo.locator('main form'), { Name: 'web', 'm1.tiny': true, 'SSH key': 'No key' });
   await click(nemo, 'Launch');
   await hasStatus(nemo, 'Running');
   await request(nemo, 'POST', '/volume/v3/volumes', { volume: { name: 'data', size: 1 } });
@@ -108,6 +109,9 @@ test('a snapshot is taken by hand or by a schedule, and rolled back to in both w
   const page = await panels.as('nemo');
   await openTab(page, 'Snapshots');
   await see(page, 'Snapshots need replicated disks');
+  await choose(page, null, 'Clone');
+  t.regex(await tryDialog(page), /Clones need replicated disks/);
+  await click(page, 'Cancel');
   t.deepEqual(await inspect(page, 'snapshots of local disks'), []);
   await click(page, 'Replicate disks');
   await submit(page, 'Take snapshot', { 'Keep for': '1 year' });

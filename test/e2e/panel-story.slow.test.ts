@@ -75,13 +75,19 @@ test('the user types a command in the console and sees the answer', async (t) =>
   await typeInConsole(page, 'kept=$((6 * 7)); echo answer-$kept', 'answer-42');
   t.deepEqual(await inspect(page, 'server serial'), []);
   await page.keyboard.press('Control+]');
-  t.is(await page.locator(':focus').textContent(), 'Full screen');
+  t.is(await page.locator(':focus').textContent(), 'Paste text');
+  await submit(page, 'Paste text', { Text: 'echo pasted-$kept\n' });
+  await see(page.locator('.xterm-rows'), 'pasted-42');
 
   await page.locator('.xterm').click();
   await page.keyboard.type('(read -r line </dev/tty1; echo "screen-$line") &\n');
   await openTab(page, 'Console');
   await see(page, /^Connected$/);
-  await page.keyboard.type('typed\n', { delay: 50 });
+  await page.keyboard.type('typed', { delay: 50 });
+  await click(page, 'Paste text');
+  t.regex(await tryDialog(page, { Text: 'grün' }), /cannot type "ü"/);
+  const ascii = String.fromCharCode(...Array.from({ length: 95 }, (_, at) => 32 + at));
+  await finishDialog(page, { Text: `${ascii}\n` });
   await page.waitForFunction(() => {
     const canvas = document.querySelector('.screen canvas');
     return (
@@ -94,7 +100,7 @@ test('the user types a command in the console and sees the answer', async (t) =>
   });
   t.deepEqual(await inspect(page, 'server console'), []);
   await openTab(page, 'Log');
-  await see(page, 'screen-typed');
+  await see(page, `screen-typed${ascii}`);
   t.deepEqual(await inspect(page, 'server log'), []);
 });
 
@@ -106,6 +112,11 @@ test('the user attaches a volume, the guest writes to it, and the graphs show th
   const write =
     'until [ -b /dev/vdb ]; do sleep 1; done; dd if=/dev/urandom of=/dev/vdb bs=64k count=16; sync';
   await typeInConsole(page, `${write}; echo sectors-$(cat /sys/block/vdb/size)`, 'sectors-2097152');
+  await openTab(page, 'Hardware');
+  await submit(page, 'Grow root disk', { 'Size in GiB': '3' });
+  await see(page, 'Root: 3 GiB');
+  const grown = 'until grep -q 6291456 /sys/block/vda/size; do sleep 1; done';
+  await typeInConsole(page, `${grown}; echo grown-$kept`, 'grown-42');
   await openTab(page, 'Overview');
   const [{ id }] = (await request(page, 'GET', '/compute/v2.1/servers')).servers;
   const figures = [

@@ -91,6 +91,7 @@ export const openCreateServer = (
         image,
         flavor,
         hardware: resolved.hardware,
+        ...(resolved.chosenProperties && { chosenProperties: resolved.chosenProperties }),
         ...(resolved.driver && { driver: resolved.driver }),
         key,
         metadata: asked.metadata ?? {},

@@ -70,7 +70,8 @@ export interface ResolveParts {
   readonly replicatesByDefault?: boolean;
 }
 
-export interface Resolved extends Pick<Server, 'flavor' | 'image' | 'hardware' | 'key' | 'driver'> {
+export interface Resolved
+  extends Pick<Server, 'flavor' | 'image' | 'hardware' | 'chosenProperties' | 'key' | 'driver'> {
   readonly needsConfigDrive: boolean;
   readonly imageFacts: ImageFacts;
   readonly rootTag: string | undefined;
@@ -114,10 +115,14 @@ export const openResolveRequest = (parts: ResolveParts) => {
     if (ownImage) checkImageFits(ownImage, flavor);
     // The properties of an image that the request names come before those of the root volume.
     const ofRoot = rootImage ? factsOfImage(rootImage) : factsOfVolume(ofVolume);
-    const properties = { ...(rootImage?.properties ?? ofVolume), ...image?.properties };
-    const imageFacts = factsOfImage({ ...(image ?? ofRoot), properties });
+    const inherited = { ...(rootImage?.properties ?? ofVolume), ...image?.properties };
+    const imageFacts = factsOfImage({ ...(image ?? ofRoot), properties: inherited });
+    const firmware = asked['shoal:firmware'];
+    if (firmware) formats.require('hardwareChanges', 'set shoal:firmware');
+    const chosenProperties = firmware && { hw_firmware_type: firmware };
+    const properties = { ...inherited, ...chosenProperties };
     checkMemoryFits(imageFacts.minRamMiB, flavor);
-    const source = ownImage ?? { properties };
+    const source = { ...ownImage, properties };
     const ofImage = await resolveHardware(parts.images, principal, source);
     const hardware = extraCdromId ? { ...ofImage, extraCdromId } : ofImage;
     checkFlavorSpecs(flavor);
@@ -133,6 +138,7 @@ export const openResolveRequest = (parts: ResolveParts) => {
       imageFacts,
       rootTag: ownRoot?.tag,
       hardware,
+      chosenProperties,
       properties,
       needsConfigDrive: needsConfigDrive(properties, asked),
     };

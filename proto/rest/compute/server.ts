@@ -16,6 +16,7 @@ import {
   Page,
   Str,
 } from '../answer.ts';
+import { hardwareValues } from './hardware.ts';
 import { Metadata } from './metadata.ts';
 import { queries } from './queries.ts';
 import {
@@ -131,6 +132,7 @@ export const CreateServer = Type.Object(
         trusted_image_certificates: Since(63, Nullable(Type.Array(Text, { minItems: 1, maxItems: 50 }))),
         host: Since(74, Name),
         hypervisor_hostname: Since(74, Name),
+        'shoal:firmware': Type.Optional(Type.Enum(hardwareValues.firmware)),
         'shoal:smbios_uuid': Type.Optional(
           Type.String({ pattern: '^[\\da-fA-F]{8}(-[\\da-fA-F]{4}){3}-[\\da-fA-F]{12}$' }),
         ),

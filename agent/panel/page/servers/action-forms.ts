@@ -1,6 +1,11 @@
 /** The dialogs of the server actions that need input. */
 import { cloneServer } from '../../../../proto/client/clone.ts';
-import { allowsCustomSizes, flavorForResize, flavorOfSize } from '../../../../proto/client/size.ts';
+import {
+  allowsCustomSizes,
+  flavorForResize,
+  flavorOfSize,
+  growsInPlace,
+} from '../../../../proto/client/size.ts';
 import { cloud, cluster, compute } from '../api.ts';
 import { listBootImages } from '../images/image.ts';
 import { listHosts } from '../lookups.ts';
@@ -114,7 +119,7 @@ export const openResize = async (server: Server): Promise<void> => {
   if (flavors.length === 0 && !isAllowed) throw new Error('No other flavor has a disk that is large enough.');
   const flavorOf = (id: string): Flavor | undefined => flavors.find((flavor) => flavor.id === id);
   openForm<'flavorRef' | SizeName>(`Resize ${server.name}`, {
-    intro: `It now has ${sizeText(server.flavor)}. It restarts with the new size, which you then confirm or revert.`,
+    intro: `It now has ${sizeText(server.flavor)}. It restarts with the new size, which you then confirm or revert. If only a replicated disk grows, it needs neither.`,
     fields: [
       {
         name: 'flavorRef',
@@ -136,10 +141,11 @@ export const openResize = async (server: Server): Promise<void> => {
     async submit(values) {
       const base = flavorOf(values.flavorRef);
       if (!base && !isCustom(values, server.flavor)) throw new Error('Choose a size, or change a number.');
-      const { id } = await (base
+      const flavor = await (base
         ? flavorOfSize(cloud, isCustom(values, base) ? sizeIn(values) : {}, { base })
         : flavorForResize(cloud, server.id, sizeIn(values)));
-      await act(server, 'resize', { flavorRef: id });
+      const action = (await growsInPlace(cloud, server.id, flavor)) ? 'shoal-growRootDisk' : 'resize';
+      await act(server, action, { flavorRef: flavor.id });
     },
   });
 };

@@ -3,6 +3,8 @@
 export interface Connection {
   /** Also removes what it has drawn. */
   close(): void;
+  /** Types the text. Rejects if the connection ends first. */
+  paste(text: string): Promise<void>;
   sendCtrlAltDel?(): void;
 }
 

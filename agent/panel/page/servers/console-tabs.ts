@@ -4,7 +4,7 @@ import { compute } from '../api.ts';
 import { ApiError, urlOf } from '../call.ts';
 import { buttons } from '../ui/action.ts';
 import { saveFile } from '../ui/copy.ts';
-import { confirm } from '../ui/form.ts';
+import { confirm, openForm } from '../ui/form.ts';
 import { type Children, element, html } from '../ui/html.ts';
 import { useLive } from '../ui/live.ts';
 import { logView } from '../ui/log-view.ts';
@@ -41,6 +41,33 @@ const socketUrlOf = async (server: Server, protocol: Protocol): Promise<string> 
   const token = new URL(remote_console.url).searchParams.get('token') ?? '';
   return urlOf(`/console/socket?${new URLSearchParams({ token })}`).replace(/^http/, 'ws');
 };
+
+/** A screen takes 20 in a second. */
+const typedCharsMax = 2_000;
+
+const checkTypeable = (text: string): string | false => {
+  const [other] = /[^\t\n -~]/u.exec(text) ?? [];
+  if (other) return `A US keyboard cannot type "${other}".`;
+  return text.length > typedCharsMax && `At most ${typedCharsMax} characters can be typed at once.`;
+};
+
+/** A page may read the clipboard only over HTTPS, so the user pastes into a field. */
+const openPaste = (protocol: Protocol, connection: Connection): void =>
+  openForm('Paste text', {
+    fields: [
+      {
+        name: 'text',
+        label: 'Text',
+        type: 'textarea',
+        ...(protocol === 'vnc' && {
+          check: checkTypeable,
+          hint: 'It is typed key by key, so the guest needs the US keyboard layout.',
+        }),
+      },
+    ],
+    submitLabel: 'Paste',
+    submit: ({ text }) => connection.paste(text),
+  });
 
 const unavailable = (title: string, text: string, retry?: () => void): Children =>
   html`<div class="card">
@@ -87,6 +114,11 @@ const Console = ({ server, protocol }: TabProps & { readonly protocol: Protocol 
       <small>${kinds[protocol].hint} Ctrl+] releases the keyboard.</small>
       ${buttons([
         { label: 'Reconnect', when: state === 'Disconnected', isPrimary: true, run: reconnect },
+        {
+          label: 'Paste text',
+          when: state === 'Connected',
+          run: () => connection.current && openPaste(protocol, connection.current),
+        },
         { label: 'Full screen', run: () => void screen.current?.parentElement?.requestFullscreen() },
         {
           label: 'Ctrl+Alt+Del',

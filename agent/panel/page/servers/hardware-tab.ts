@@ -184,9 +184,9 @@ export const Hardware = ({ server }: { readonly server: Server }): Children =>
         },
         { label: 'Change hardware', when: isStopped, run: () => openChange(server, loaded) },
       ];
-      const hint = 'Shut the server down to change its hardware or to add a CD drive.';
+      const hint = 'Shut the server down to change its devices or to add a CD drive.';
       return card(
-        'Hardware',
+        'Devices',
         html`<div class="stack">
           <div class="two-columns">${details(loaded)}</div>
           ${hasRole('member') && !isIn(server, 'SHUTOFF') && html`<p class="hint">${hint}</p>`}

@@ -19,9 +19,11 @@ import type { Option, Values } from '../ui/field.ts';
 import { type Field, optionsOf } from '../ui/field.ts';
 import { nameOf } from '../ui/format.ts';
 import { type Children, html } from '../ui/html.ts';
+import { hardwareLabels } from './hardware-labels.ts';
 import { type MachineName, machineFields } from './launch-machine.ts';
 import { listSources, type Source } from './launch-sources.ts';
 import { listFlavors } from './server.ts';
+import { diskField } from './size-fields.ts';
 
 /** Values of the key field that cannot be the name of a key pair. */
 const [generateKey, pasteKey] = [':generate', ':paste'];
@@ -53,7 +55,9 @@ export type Name =
   | 'ssh'
   | 'floating'
   | 'groups'
-  | 'user_data';
+  | 'user_data'
+  | 'firmware'
+  | 'dataDisk';
 
 const nameField = ({ servers }: Choices): Field<Name> => {
   const names = new Set(servers.map(nameOf));
@@ -196,6 +200,23 @@ const userDataField: Field<Name> = {
   check: (text) => new Blob([text]).size > userDataBytesMax && 'User data can be at most 47 KiB.',
 };
 
+const advancedFields: readonly Field<Name>[] = [
+  {
+    name: 'firmware',
+    label: 'Firmware',
+    heading: 'Advanced',
+    options: [
+      { value: '', label: "The image's" },
+      ...Object.entries(hardwareLabels.firmware.values).map(([value, label]) => ({ value, label })),
+    ],
+  },
+  {
+    ...diskField<Name>('dataDisk', 'Second disk in GiB', 1),
+    isOptional: true,
+    hint: 'An empty volume, which is deleted with the server.',
+  },
+];
+
 /** An installer reads neither a key nor user data. */
 const unlessInstalling = ({ sources }: Choices, field: Field<Name>): Field<Name> => ({
   ...field,
@@ -214,4 +235,5 @@ export const launchFields = (
   ...keyFields(choices).map((field) => unlessInstalling(choices, field)),
   ...networkFields(choices),
   unlessInstalling(choices, userDataField),
+  ...advancedFields,
 ];

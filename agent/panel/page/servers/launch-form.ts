@@ -28,7 +28,7 @@ import { banner, whenLoaded } from '../ui/parts.ts';
 import { showFailure, showSuccess } from '../ui/toast.ts';
 import { type Choices, launchFields, loadChoices, type Name } from './launch-fields.ts';
 import type { Source } from './launch-sources.ts';
-import { isCustom, sizeIn } from './size-fields.ts';
+import { isCustom, parseTypedSize, sizeIn } from './size-fields.ts';
 
 const quietly: Report = () => {};
 
@@ -63,6 +63,8 @@ const launch = async (choices: Choices, values: Values<Name>): Promise<string> =
     name,
     groups,
     flavorRef,
+    dataDiskGiB: values.dataDisk ? parseTypedSize('disk', values.dataDisk) : undefined,
+    'shoal:firmware': (['bios', 'uefi'] as const).find((each) => each === values.firmware),
     cdromId: values.cdrom || undefined,
     ...(choices.sources.some(({ id, kind }) => id === source && kind === 'volume')
       ? { volumeId: source }

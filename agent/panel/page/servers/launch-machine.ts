@@ -87,7 +87,7 @@ export const machineFields = (
       options: flavors.map(flavorOption),
       value: initial?.id ?? '',
       hint:
-        hasCustomSizes && 'Start from one, and change any of its numbers. They also take a unit, as in 6G.',
+        hasCustomSizes && 'Start from one, and change any of its numbers. They also take a unit, as in 6 GB.',
       errors: hasCustomSizes ? /flavor/i : /flavor|cores|\bram\b/i,
       onChange: (id) => sizeValues(flavorOf(id)),
       check: (id, values) =>

@@ -6,6 +6,8 @@ declare module '@novnc/novnc' {
     background: string;
     focus(options?: FocusOptions): void;
     disconnect(): void;
+    /** Without `isDown`, it presses and releases the key. */
+    sendKey(keysym: number, code: string | null, isDown?: boolean): void;
     sendCtrlAltDel(): void;
   }
 }

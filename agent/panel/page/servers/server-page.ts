@@ -19,6 +19,7 @@ import { Overview } from './overview-tab.ts';
 import { OwnerLine } from './owner.ts';
 import { Rewind } from './rewind-tab.ts';
 import { isIn, isOwn, type Server, serverStatus } from './server.ts';
+import { SizeCard } from './size-card.ts';
 import { SavedImages, Volumes } from './storage-tabs.ts';
 
 const periodMs = 2_000;
@@ -32,12 +33,18 @@ type Tab = readonly [
 
 const Snapshots: Tab[2] = (props) => [element(Rewind, props), element(SavedImages, props)];
 
+const AllHardware: Tab[2] = (props) => [
+  element(SizeCard, props),
+  element(Hardware, props),
+  element(Volumes, props),
+];
+
 const tabs: readonly Tab[] = [
   ['', 'Overview', Overview],
   ['console', 'Console', GraphicalConsole, 'member'],
   ['serial', 'Serial console', SerialConsole, 'member'],
   ['log', 'Log', ConsoleLog, 'member'],
-  ['hardware', 'Hardware', Hardware],
+  ['hardware', 'Hardware', AllHardware],
   ['volumes', 'Volumes', Volumes],
   ['network', 'Network', Networking],
   ['snapshots', 'Snapshots', Snapshots],

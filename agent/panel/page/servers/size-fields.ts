@@ -11,6 +11,10 @@ const kinds = {
   disk: { label: 'Disk in GiB', errors: /gigabytes|disk is (too small|smaller)/i },
 };
 
+/** As in Proxmox and vSphere, GB of memory or disk is GiB. */
+export const parseTypedSize = (name: SizeName, text: string): number =>
+  parseSizeField(name, text.replace(/([kmgtp])b$/i, '$1iB'));
+
 export const sizeValues = ({ vcpus, ram, disk }: WantedSize = {}): Values<SizeName> => ({
   vcpus: String(vcpus ?? ''),
   ram: String(ram ?? ''),
@@ -26,8 +30,21 @@ export const isCustom = (values: Values<SizeName>, base: WantedSize | undefined)
 
 export const sizeIn = (values: Values<SizeName>): WantedSize =>
   Object.fromEntries(
-    sizeFields.filter((name) => values[name]).map((name) => [name, parseSizeField(name, values[name])]),
+    sizeFields.filter((name) => values[name]).map((name) => [name, parseTypedSize(name, values[name])]),
   );
+
+/** For a disk of its own. It takes a unit too. */
+export const diskField = <Name extends string>(name: Name, label: string, leastGiB: number): Field<Name> => ({
+  name,
+  label,
+  check(text) {
+    try {
+      return parseTypedSize('disk', text) < leastGiB && `It needs at least ${leastGiB}.`;
+    } catch (error) {
+      return (error as Error).message;
+    }
+  },
+});
 
 interface SizeRules<Name extends string> {
   readonly isAllowed: boolean;
@@ -53,7 +70,7 @@ export const customSizeFields = <Name extends string>({
     check(text, values) {
       if (!isCustom(values, baseOf(values))) return false;
       try {
-        const [value, least = 0] = [parseSizeField(name, text), leastOf(values)[name]];
+        const [value, least = 0] = [parseTypedSize(name, text), leastOf(values)[name]];
         // A disk of 0 takes the image's size.
         return value > 0 && value < least && `It needs at least ${least}.`;
       } catch (error) {

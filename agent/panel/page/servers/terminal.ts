@@ -39,6 +39,10 @@ export const connectTerminal: Connect = (target, url, onChange) => {
   });
 
   return {
+    async paste(text) {
+      if (socket.readyState !== WebSocket.OPEN) throw new Error('The console is disconnected.');
+      terminal.paste(text);
+    },
     close() {
       socket.close();
       observer.disconnect();
