@@ -93,6 +93,45 @@ withServers('launch: finishes the upload and the floating IP of an interrupted r
   await nemo('server delete other --wait');
 });
 
+withServers('a root disk grows in place, and a script may still confirm that', async (t) => {
+  // A boot sector ignores the shutdown of an ordinary resize.
+  await nemo('image set tiny --property os_shutdown_timeout=1');
+  await nemo('server create grown --image tiny --flavor m1.nano --wait');
+  await fails(t, nemo('server confirm grown'), 'CONFLICT', /confirmResize/);
+  t.like(await nemo('server resize grown --disk 2 --wait'), {
+    status: 'ACTIVE',
+    flavor: { id: 'custom.1c.128m.2g' },
+  });
+  t.like(await nemo('server confirm grown --wait'), { status: 'ACTIVE' });
+  t.like(await nemo('server resize grown --flavor m1.nano --disk 3 --wait'), { status: 'VERIFY_RESIZE' });
+  t.like(await nemo('server confirm grown --wait'), { status: 'ACTIVE' });
+  await nemo('server delete grown --wait');
+});
+
+withServers('launch: a member chooses an address on the LAN, or leaves it to the LAN', async (t) => {
+  const { id, subnets } = await admin('network share public reef');
+  const { network } = await connect({ cloud: 'shoal' });
+  const { subnet } = await network.call('GET /subnets/:id', { id: subnets[0] });
+  const [{ end }] = subnet.allocation_pools;
+  await fails(t, nemo(`launch tiny --fixed-ip ${end}`), 'BAD_REQUEST', /--network/);
+  const { addresses } = await nemo(`launch tiny --name nas --network public --fixed-ip ${end}`);
+  t.like(addresses, { public: [{ addr: end }] });
+
+  const setUnmanaged = (isOn) =>
+    network.call('PUT /networks/:id', { id, body: { network: { 'shoal:unmanaged': isOn } } });
+  await setUnmanaged(true);
+  const { err } = await runInProcess(
+    wordsOf('launch tiny --name free --network public --cloud nemo --output table'),
+  );
+  t.regex(err, /The LAN gives it its address/);
+  t.like(await nemo('server create other --image tiny --flavor m1.nano --network public --ssh'), {
+    status: 'ACTIVE',
+  });
+  await nemo('server delete nas free other --wait');
+  await setUnmanaged(false);
+  await admin('network unshare public reef');
+});
+
 withServers('launch: an ISO leads to the console', async (t) => {
   writeFileSync('setup.iso', Buffer.alloc(65_536).fill('\x01CD001', 0x8000, 0x8006));
   const { err } = await runInProcess(

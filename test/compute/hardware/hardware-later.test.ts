@@ -141,3 +141,25 @@ test('only members change hardware, and not that of a locked server', async (t) 
   for (const client of callers) statuses.push(await put(client));
   t.deepEqual(statuses, [403, 404, 409, 202]);
 });
+
+test('the firmware that a request chooses outlasts a rebuild, and must suit the image', async (t) => {
+  const { nova, imageWith, imageRef, newServer, reaches, show } = await setUp(t);
+  const { id, path } = await newServer({ imageRef, 'shoal:firmware': 'uefi' });
+  await nova.ok('POST', `${path}/action`, { rebuild: { imageRef } });
+  await reaches(id, 'ACTIVE');
+  t.like(await show(id), { firmware: 'uefi' });
+  const uefi = await imageWith({ properties: { hw_firmware_type: 'uefi' } });
+  t.like(await show((await newServer({ imageRef: uefi, 'shoal:firmware': 'bios' })).id), {
+    firmware: 'bios',
+  });
+  const server = {
+    name: 'x',
+    flavorRef: '42',
+    networks: 'none',
+    imageRef: await imageWith({ properties: secure }),
+  };
+  const { status, text } = await nova.call('POST', '/servers', {
+    server: { ...server, 'shoal:firmware': 'bios' },
+  });
+  t.regex(`${status} ${text}`, /^400 .*uefi/i);
+});

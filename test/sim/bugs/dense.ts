@@ -17,6 +17,16 @@ export const denseBugs: Record<string, Bug> = {
     focus: { ...short, actions: /(take|delete)ServerPoint|rewindServer|os-start/ },
     seen: /the data of volume/,
   },
+  'a root disk that grows only in the flavor': {
+    file: 'agent/compute/action/grow-job.ts',
+    sound: 'withGrownRoot(now, flavor)',
+    broken: '({ ...now, flavor })',
+    focus: {
+      ...short,
+      actions: /growRootDisk|actOnServer:rebuild|os-start|(take|delete)ServerPoint|rewindServer/,
+    },
+    seen: /the root disk of server/,
+  },
   'a lock that does not hold': {
     file: 'agent/compute/record/state-table.ts',
     sound: 'server.lock && !isAdmin && !rule.ignoresLock',
