@@ -22,6 +22,9 @@ export const changingCalls = new Map(
   ),
 );
 
+/** The time that the hosts show. */
+export const clockOf = ({ world, clockJumpMs = 0 }): number => epochMs + world.nowMs() + clockJumpMs;
+
 /** Unsigned if the caller has no key. */
 export const callS3 = (
   { cloud, random },
@@ -34,7 +37,7 @@ export const callS3 = (
   const box = random.pick(cloud.site.boxes.filter(({ ports }) => ports[s3Port]));
   const url = new URL(`http://${box.address}:${s3Port}${path}`);
   const headers = { ...(body && { 'content-md5': hash('md5', body, 'base64') }), ...more };
-  const sign = key ? signed(key, method, url, body ?? '', epochMs + cloud.world.nowMs()) : (same) => same;
+  const sign = key ? signed(key, method, url, body ?? '', clockOf(cloud)) : (same) => same;
   return cloud.site.send(box, s3Port, method, path, body, sign(headers));
 };
 

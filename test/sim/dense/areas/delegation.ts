@@ -1,12 +1,11 @@
 /** What a user hands on: application credentials, S3 keys, trusts and OAuth tokens. Each works just while its user has the roles. */
 import { createHmac } from 'node:crypto';
-import { epochMs } from '../../node.ts';
 import { isOk } from '../../whole/site.ts';
 import { identity as api } from '../../whole/tenants.ts';
 import { type Area, inApi, on, record, removal } from '../action.ts';
 import { differs } from '../compare.ts';
 import { eventually } from '../observer.ts';
-import { callS3 } from '../routes.ts';
+import { callS3, clockOf } from '../routes.ts';
 import { keystone } from './identity.ts';
 import { anonymous, asUser, isEnabled, logIn, proofOf, rolesIn, rolesOn, withImplied } from './logins.ts';
 
@@ -54,7 +53,7 @@ const oauthHeaders = ({ cloud, name }, path: string, consumer, token = {}, more 
     oauth_consumer_key: consumer.id,
     oauth_nonce: name(),
     oauth_signature_method: 'HMAC-SHA1',
-    oauth_timestamp: Math.floor((epochMs + cloud.world.nowMs()) / 1000),
+    oauth_timestamp: Math.floor(clockOf(cloud) / 1000),
     ...(token.id && { oauth_token: token.id }),
     ...more,
   };
@@ -223,7 +222,7 @@ const actions = {
   }),
   issueS3Token: signing((_turn, sign) => ({ token: btoa('text'), signature: sign('text') })),
   issueEc2Token: signing(({ cloud }, sign) => {
-    const Timestamp = new Date(epochMs + cloud.world.nowMs()).toISOString();
+    const Timestamp = new Date(clockOf(cloud)).toISOString();
     return { params: { SignatureVersion: '0', Action: 'x', Timestamp }, signature: sign(`x${Timestamp}`) };
   }),
   createTrust: on('user', (turn, user) => {

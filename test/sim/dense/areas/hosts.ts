@@ -154,8 +154,8 @@ const startRebalance = async (turn) => {
 const acceptClock = async (turn) => {
   const { cloud } = turn;
   const isHeld = async () => (await cloud.site.health()).details.some(({ code }) => code === 'DELETION_HELD');
-  const jumps = !cloud.hasClockJumped;
-  cloud.hasClockJumped = true;
+  const jumps = !cloud.clockJumpMs;
+  cloud.clockJumpMs = jumpMs;
   if (jumps) {
     for (const { node } of cloud.site.boxes) node.setClock(jumpMs);
     await cloud.sleep(minuteMs);

@@ -1,10 +1,10 @@
 /** What a login or an earlier token must give. */
 import { totpCode } from '../../../../agent/identity/totp.ts';
-import { epochMs } from '../../node.ts';
 import { isOk } from '../../whole/site.ts';
 import { identity as api } from '../../whole/tenants.ts';
 import { differs, idsOf } from '../compare.ts';
 import { eventually } from '../observer.ts';
+import { clockOf } from '../routes.ts';
 
 export const anonymous = { isAnonymous: true };
 export const withImplied = (model, ids: string[]): string[] => {
@@ -31,7 +31,7 @@ export const isEnabled = (model, doc): boolean =>
   Boolean(doc?.enabled && model.get('domain', doc.domain_id).enabled);
 
 export const seed = { text: 'A'.repeat(32), bytes: new Uint8Array(20) };
-export const passcodeAt = ({ cloud }) => totpCode(seed.bytes, epochMs + cloud.world.nowMs());
+export const passcodeAt = ({ cloud }) => totpCode(seed.bytes, clockOf(cloud));
 export const proofOf = (turn, { id, $password: password, $hasTotp }) => ({
   methods: $hasTotp ? ['password', 'totp'] : ['password'],
   password: { user: { id, password } },

@@ -1,9 +1,8 @@
 /** Reads of an object with a range, a condition or a TempURL, and what each must give. */
 import { createHmac } from 'node:crypto';
 import { secondMs } from '../../../../proto/units.ts';
-import { epochMs } from '../../node.ts';
 import { differs } from '../compare.ts';
-import { callS3 } from '../routes.ts';
+import { callS3, clockOf } from '../routes.ts';
 import { currentOf, ownerOf, swiftPath } from './buckets.ts';
 import { anonymous } from './logins.ts';
 import { digest } from './object-model.ts';
@@ -29,7 +28,7 @@ const checkTempUrl = async ({ cloud, model, random, judge }, doc, data: string):
   const key = model.get('account', doc.$project).metadata['temp-url-key'];
   const flaw = random.pick(['none', 'none', 'expired', 'method', 'key', 'path']);
   const path = swiftPath(doc.$project, doc.id);
-  const expires = Math.floor((epochMs + cloud.world.nowMs()) / secondMs) + (flaw === 'expired' ? -60 : 60);
+  const expires = Math.floor(clockOf(cloud) / secondMs) + (flaw === 'expired' ? -60 : 60);
   const signature = createHmac('sha256', (flaw !== 'key' && key) || 'other')
     .update([flaw === 'method' ? 'PUT' : 'GET', expires, flaw === 'path' ? `${path}x` : path].join('\n'))
     .digest('hex');

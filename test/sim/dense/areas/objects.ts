@@ -1,8 +1,8 @@
 /** Writes of objects, through S3 and Swift alike. */
 import { createHmac } from 'node:crypto';
 import { dayMs } from '../../../../proto/units.ts';
-import { epochMs } from '../../node.ts';
 import { type Area, inApi, newEntries, on } from '../action.ts';
+import { clockOf } from '../routes.ts';
 import { accountOf, currentOf, objectsIn, prefixed, tagsIn } from './buckets.ts';
 import { checkListing } from './listings.ts';
 import { bucketOf, digest, object } from './object-model.ts';
@@ -196,7 +196,7 @@ const s3Actions = {
   'PUT:object?retention': onCurrent(({ cloud, flag, random }, { mode: old }, bucket) => {
     const isShorter = old && flag();
     const mode = (old === 'GOVERNANCE' && old) || random.pick(['COMPLIANCE', 'GOVERNANCE']);
-    const until = new Date(epochMs + cloud.world.nowMs() + (isShorter ? dayMs : 2 * dayMs)).toISOString();
+    const until = new Date(clockOf(cloud) + (isShorter ? dayMs : 2 * dayMs)).toISOString();
     return {
       body: `<Retention><Mode>${mode}</Mode><RetainUntilDate>${until}</RetainUntilDate></Retention>`,
       refused: !bucket['object-lock'] || isShorter || (old && mode !== old),
