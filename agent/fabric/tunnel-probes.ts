@@ -65,6 +65,8 @@ const describe = ({ port, wireguard }: TunnelPath, name: string): string => {
     : `the guests of ${name}, because only one of the two hosts has encryptOverlay in effect`;
 };
 
+const isSilent = ({ small, full }: Arrived): boolean => small + full === 0;
+
 const judge = ({ small, full }: Arrived, to: string, packetBytes: number): CheckResult | undefined => {
   if (small + full === 0) return hostFinding('LINK_BROKEN', `None of its packets reach ${to}`);
   if (full === 0 && packetsSent - small < lostMin)
@@ -110,24 +112,34 @@ export const startTunnelProbes = async (
     return take(own) ? arrived : null;
   });
 
-  const probe = async (host: HostId, signal: AbortSignal): Promise<CheckResult | undefined> => {
-    const path = paths().tunnels.get(host);
-    if (!path) return undefined;
+  const measure = async (
+    host: HostId,
+    path: TunnelPath,
+    signal: AbortSignal,
+  ): Promise<Arrived | undefined> => {
     const token = newToken();
     const inner = path.wireguard && { ...innerTunnelOf(host), port: innerProbePort };
     for (let sent = 0; sent < packetsSent; sent++)
       for (const bytes of [smallBytes, header.length + ethernetHeaderBytes + path.mtu])
         (inner ? innerSocket : socket).send(inner ?? path, packetOf(token, bytes));
     const answer = await rpc.request(host, method, token, { signal });
-    if (!answer) return undefined;
-    const arrived = checkArrived(answer);
-    if (path.wireguard?.port && arrived.small + arrived.full === 0)
-      return explainSilence({ runtime, rpc, members }, host, signal);
-    const to = describe(path, members.get(host)?.name ?? host);
-    const packetBytes = inner
+    return answer ? checkArrived(answer) : undefined;
+  };
+
+  const probe = async (host: HostId, signal: AbortSignal): Promise<CheckResult | undefined> => {
+    const path = paths().tunnels.get(host);
+    const arrived = path && (await measure(host, path, signal));
+    if (!path || !arrived) return undefined;
+    if (path.wireguard?.port && isSilent(arrived)) {
+      const found = await explainSilence({ runtime, rpc, members }, host, signal);
+      // A port that has just been opened would be cleared of blame.
+      const again = await measure(host, path, signal);
+      return again && isSilent(again) ? found : undefined;
+    }
+    const packetBytes = path.wireguard
       ? encryptedBytesOf(path.mtu, path.address)
       : path.mtu + tunnelOverhead(path.address);
-    return judge(arrived, to, packetBytes);
+    return judge(arrived, describe(path, members.get(host)?.name ?? host), packetBytes);
   };
 
   const targets = (): HostId[] => [...paths().tunnels.keys()].filter(members.isReachable).sort();
