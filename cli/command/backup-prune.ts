@@ -5,6 +5,7 @@ import { pollUntil } from '../../proto/client/wait.ts';
 import { hasCode, ShoalError } from '../../proto/error.ts';
 import type { ShownPrune } from '../../proto/rest/cluster/backup-run.ts';
 import type { Operator } from '../admin-socket.ts';
+import { askFirst, withYes } from '../confirm.ts';
 import { repeatable } from '../option-values.ts';
 import { bytes, printList, say } from '../output.ts';
 import { targetNames } from './backup-verify.ts';
@@ -26,6 +27,7 @@ const prune = async (
 ): Promise<void> => {
   const { operator, format } = settingsOf(command);
   const body = { ...(target !== undefined && { target }), forgetIds: forget };
+  if (forget.length > 0) await askFirst(command, 'cluster.pruneBackups', `Give up ${forget.join(', ')}?`);
   const { runs } = await operator.call('POST /backup-runs/prune', { body });
   const ended = await Promise.all(runs.map((run) => follow(operator, run.target)));
   printList(format, ended, [
@@ -64,10 +66,12 @@ const setPinned =
   };
 
 export const backupPruneCommands = (backup: Command): void => {
-  online(
-    backup
-      .command('prune [target]')
-      .description('delete expired backups and unused data now, at one target or at all'),
+  withYes(
+    online(
+      backup
+        .command('prune [target]')
+        .description('delete expired backups and unused data now, at one target or at all'),
+    ),
   )
     .option('--forget <backup>', 'give up a backup that is missing or damaged (repeatable)', repeatable)
     .action(prune);

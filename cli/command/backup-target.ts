@@ -1,4 +1,5 @@
 /** shoal backup target add|list|show|set|remove. */
+
 import { type Command, InvalidArgumentError } from 'commander';
 import { ShoalError } from '../../proto/error.ts';
 import {
@@ -7,6 +8,7 @@ import {
   type TargetChanges,
   timeOfDayPattern,
 } from '../../proto/rest/cluster/backup-target.ts';
+import { keepsLess } from '../../proto/rest/discards.ts';
 import { dayMs, hourMs, KiB, MiB, minuteMs, parseSize, secondMs } from '../../proto/units.ts';
 import {
   createRecoveryKey,
@@ -16,6 +18,7 @@ import {
   s3Options,
   type TargetOptions,
 } from '../backup/target-options.ts';
+import { askFirst, mustAsk, withYes } from '../confirm.ts';
 import { repeatable, wholeNumber } from '../option-values.ts';
 import { bytes, type Format, printList, printOne, say } from '../output.ts';
 import { parseSeconds } from './invite.ts';
@@ -214,6 +217,11 @@ const set = async (name: string, options: SettingOptions, command: Command): Pro
   const body = { ...readS3Options(options), ...changesOf(options) };
   if (Object.keys(body).length === 0)
     throw new ShoalError('BAD_REQUEST', 'Give at least one option to change');
+  if (body.retention && mustAsk(command.opts())) {
+    const { retention } = (await operator.call('GET /backup/targets/:target', { target: name })).target;
+    if (keepsLess(retention, body.retention))
+      await askFirst(command, 'cluster.changeBackupTarget', 'Keep fewer backups?');
+  }
   const { target, warnings } = await operator.call('PATCH /backup/targets/:target', { target: name, body });
   printTarget(format, target, warnings);
 };
@@ -247,15 +255,18 @@ export const backupTargetCommands = (backup: Command): void => {
   );
 
   settingOptions(
-    noun.command('set <name>').description("change a target's schedule, retention or credentials"),
+    withYes(noun.command('set <name>').description("change a target's schedule, retention or credentials")),
   )
     .option('--resume', 'start backups again, after --pause or a key rotation')
     .option('--no-bucket', 'back up no objects')
     .action(set);
 
-  online(
-    noun.command('remove <name>').description('forget a target, and leave its backups where they are'),
+  withYes(
+    online(
+      noun.command('remove <name>').description('forget a target, and leave its backups where they are'),
+    ),
   ).action(async (name: string, _, command: Command) => {
+    await askFirst(command, 'cluster.removeBackupTarget', `Remove the target ${JSON.stringify(name)}?`);
     await settingsOf(command).operator.call('DELETE /backup/targets/:target', { target: name });
     say(`Removed the target ${name}. Its backups stay, and the recovery key still opens them.`);
   });

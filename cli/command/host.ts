@@ -1,8 +1,10 @@
 /** shoal host list|show|servers|rename|remove|drain|undrain|maintain|reboot|expire. */
+
 import type { Command } from 'commander';
 import { ShoalError } from '../../proto/error.ts';
 import { encryptionText } from '../../proto/host-encryption.ts';
 import type { Host, HostDirectory } from '../../proto/rest/cluster/host.ts';
+import { askFirst, withYes } from '../confirm.ts';
 import { bytes, printList, printOne } from '../output.ts';
 import { waitOption } from '../wait.ts';
 import { hostDeviceCommands } from './host-device.ts';
@@ -26,6 +28,8 @@ const removeHost = async (
   ]);
   process.stderr.write(warning);
   if (force) sayRemovalCosts(before?.host);
+  if (force || abandonServers)
+    await askFirst(command, 'cluster.removeHost', `Remove host ${JSON.stringify(host)}?`);
   await operator.call('DELETE /hosts/:host', {
     host,
     query: { force: force && 'true', abandonServers: abandonServers && 'true' },
@@ -107,7 +111,7 @@ export const hostCommands = (program: Command): void => {
     host.command('rename <host> <name>').description('give a host another name, also while it is down'),
   ).action(renameHost);
 
-  online(host.command('remove <host>').description('remove a host from the cluster permanently'))
+  withYes(online(host.command('remove <host>').description('remove a host from the cluster permanently')))
     .option('--abandon-servers', 'also if it has servers; their disks are lost')
     .option('--force', 'also without a quorum; its servers, and data that only lost hosts held, are lost')
     .action(removeHost);

@@ -3,6 +3,7 @@
 import type { Command } from 'commander';
 import { ShoalError } from '../../proto/error.ts';
 import type { Client } from '../client.ts';
+import { askFirst, withYes } from '../confirm.ts';
 import { type Column, printList, printOne } from '../output.ts';
 import {
   domainNames,
@@ -124,10 +125,15 @@ const fourVerbs = <N extends Managed>(
 
   if (kind === 'project') for (const add of [addProjectFork, addProjectKeep]) add(noun);
   if (kind === 'project') return addProjectDelete(noun);
-  inDomain(online(noun.command(`delete <${kind}>`).description(`delete a ${kind}, by name or id`))).action(
+  const remove = inDomain(
+    online(noun.command(`delete <${kind}>`).description(`delete a ${kind}, by name or id`)),
+  );
+  (kind === 'user' ? withYes(remove) : remove).action(
     async (wanted: string, asked: InDomain, command: Command) => {
       const api = await settingsOf(command).client();
       const row = await find(api, kind, wanted, asked.domain, '--domain');
+      if (kind === 'user')
+        await askFirst(command, 'identity.deleteUser', `Delete user ${JSON.stringify(row.name)}?`);
       await (kind === 'user'
         ? api.identity.call('DELETE /users/:userId', { userId: row.id })
         : api.identity.call('DELETE /roles/:roleId', { roleId: row.id }));

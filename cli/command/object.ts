@@ -1,10 +1,13 @@
 /** shoal object put|get|list|delete. */
+
 import { statSync } from 'node:fs';
 import { basename } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import type { Command } from 'commander';
 import { hasCode, ShoalError } from '../../proto/error.ts';
 import type { Client } from '../client.ts';
+import { askFirst, mustAsk, withYes } from '../confirm.ts';
+import { mayOverwrite } from '../object/overwrite.ts';
 import { explainQuota } from '../object/quota.ts';
 import {
   accountOf,
@@ -89,7 +92,7 @@ type Options = { readonly recursive?: true };
 export const objectCommands = (program: Command): void => {
   const object = program.command('object').description('upload, download and list objects');
 
-  verb(object, 'put <container> <file> [name]', 'upload a file, creating the container if needed')
+  withYes(verb(object, 'put <container> <file> [name]', 'upload a file, creating the container if needed'))
     .option('-r, --recursive', 'upload all files in the folder FILE, under the prefix NAME')
     .action(
       async (
@@ -100,8 +103,16 @@ export const objectCommands = (program: Command): void => {
         command: Command,
       ) => {
         const { client, format } = settingsOf(command);
-        if (recursive) report(format, 'Uploaded', await putTree(await client(), container, file, name ?? ''));
-        else reportOne(format, await putOne(await client(), container, file, name ?? basename(file)));
+        const api = await client();
+        const target = name ?? (recursive ? '' : basename(file));
+        if (mustAsk(command.opts()) && (await mayOverwrite(api, container, target, recursive === true)))
+          await askFirst(
+            command,
+            'object.putObject',
+            `Replace ${recursive ? 'the objects that differ under ' : ''}${JSON.stringify(`${container}/${target}`)}?`,
+          );
+        if (recursive) report(format, 'Uploaded', await putTree(api, container, file, target));
+        else reportOne(format, await putOne(api, container, file, target));
       },
     );
 
@@ -150,13 +161,20 @@ export const objectCommands = (program: Command): void => {
       ]);
     });
 
-  verb(object, 'delete <container> [name]', 'delete an object, or an empty container')
+  withYes(verb(object, 'delete <container> [name]', 'delete an object, or an empty container'))
     .option('-r, --recursive', 'delete all objects under the prefix NAME; without NAME, the whole container')
     .action(async (container: string, name: string | undefined, { recursive }: Options, command: Command) => {
       const { client, format } = settingsOf(command);
       const api = await client();
       // Refuses an empty name, which is more likely an unset variable than a wish to delete everything.
       const at = name === undefined ? undefined : objectAt(api, container, name);
+      const what = JSON.stringify(at ? `${container}/${name}` : container);
+      if (recursive || at)
+        await askFirst(
+          command,
+          'object.deleteObject',
+          `Delete ${recursive ? 'all objects under ' : ''}${what}?`,
+        );
       if (recursive) report(format, 'Deleted', await deleteTree(api, container, name ?? ''));
       if (!at) await api.object.call('DELETE /:account/:container', containerAt(api, container));
       else if (!recursive) await api.object.call('DELETE /:account/:container/*', at);

@@ -4,7 +4,7 @@ import { isTransient, ShoalError } from '../../proto/error.ts';
 import { countsText, countText, runPurge } from '../../proto/project-purge.ts';
 import type { ResourceGroup } from '../../proto/rest/cluster/project.ts';
 import type { Client } from '../client.ts';
-import { confirm, mustAsk } from '../confirm.ts';
+import { askFirst, confirm, mustAsk } from '../confirm.ts';
 import { say } from '../output.ts';
 import { findInDomain, listInDomain } from '../resource/domain.ts';
 import { findByNameOrId } from '../resource/find.ts';
@@ -72,16 +72,19 @@ const purge = async (api: Client, project: string): Promise<void> => {
 };
 
 /** Members may delete their forks, but no other project. False if it is none. An older agent has no such route. */
-const deleteFork = async (api: Client, wanted: string, options: Options): Promise<boolean> => {
+const deleteFork = async (api: Client, wanted: string, command: Command): Promise<boolean> => {
   const { projects } = await api.cluster
     .call('GET /sealed-projects')
     .catch((error: unknown) => (isTransient(error) ? Promise.reject(error) : { projects: [] }));
   const fork = projects.find(({ id, name }) => wanted === id || wanted === name);
   if (!fork) return false;
-  if (!options.purge)
+  if (!command.opts<Options>().purge)
     throw new ShoalError('BAD_REQUEST', 'A fork is deleted with all that it owns. Add --purge');
-  if (mustAsk(options))
-    await confirm(`Delete project ${JSON.stringify(wanted)} and all that it owns?`, 'deleted');
+  await askFirst(
+    command,
+    'cluster.deleteSealedProject',
+    `Delete project ${JSON.stringify(wanted)} and all that it owns?`,
+  );
   const { isDone } = await api.cluster.call('DELETE /sealed-projects/:project', { project: fork.id });
   if (!isDone) say('The rest of it is being deleted in the background.');
   return true;
@@ -100,7 +103,7 @@ export const addProjectDelete = (noun: Command): void =>
     .option('--yes', 'do not ask')
     .action(async (wanted: string, options: Options, command: Command) => {
       const api = await settingsOf(command).client();
-      if (!api.isAdmin && options.domain === undefined && (await deleteFork(api, wanted, options))) return;
+      if (!api.isAdmin && options.domain === undefined && (await deleteFork(api, wanted, command))) return;
       const { id, isDeleted } = await findProject(api, wanted, options);
       // A domain's manager may delete a project but not see into it, and an older agent has no such route.
       const listed = await api.cluster
@@ -118,14 +121,10 @@ export const addProjectDelete = (noun: Command): void =>
           'CONFLICT',
           'Cannot purge the project that you are logged in to. Log in to another one',
         );
-      if (mustAsk(options)) {
-        const rest = options.purge
-          ? ' and all that it owns'
-          : owned.length > 0
-            ? ' and leave these behind'
-            : '';
-        await confirm(`Delete project ${JSON.stringify(wanted)}${rest}?`, 'deleted');
-      }
+      const question = `Delete project ${JSON.stringify(wanted)}`;
+      if (options.purge) await askFirst(command, 'cluster.purgeProject', `${question} and all that it owns?`);
+      else if (mustAsk(options))
+        await confirm(`${question}${owned.length > 0 ? ' and leave these behind' : ''}?`, 'deleted');
       if (!isDeleted) await api.identity.call('DELETE /projects/:projectId', { projectId: id });
       if (options.purge) await purge(api, id);
       else if (owned.length > 0)

@@ -1,6 +1,8 @@
 /** shoal repair status|run|disk, shoal scrub status|run: what the hosts mend, and how they read over what they hold. */
+
 import type { Command } from 'commander';
 import { ShoalError } from '../../proto/error.ts';
+import { askFirst, withYes } from '../confirm.ts';
 import { bytes, duration, printList, printOne, say } from '../output.ts';
 import { online, settingsOf } from './options.ts';
 
@@ -79,6 +81,7 @@ const repairDisk = async (
       (subject.id === disk || text.includes(`(${disk})`))
     )
       say(`Giving up the last flushed writes to ${subject.name}.`);
+  await askFirst(command, 'cluster.repairDisk', 'Start the disk?');
   const answer = await operator.call('POST /repair/disks/:disk', { disk });
   if (format === 'json') printOne(format, answer);
   else
@@ -109,10 +112,12 @@ export const repairCommands = (program: Command): void => {
         process.stderr.write(`Started on ${told.hosts} hosts. "shoal ${name} status" shows the progress.\n`);
     });
     if (name === 'repair')
-      online(
-        noun
-          .command('disk <id>')
-          .description('start a volume or server whose disk waits for hosts that are down, by its id'),
+      withYes(
+        online(
+          noun
+            .command('disk <id>')
+            .description('start a volume or server whose disk waits for hosts that are down, by its id'),
+        ),
       )
         .option('--accept-data-loss', 'required: the last writes may be lost, including flushed ones')
         .action(repairDisk);

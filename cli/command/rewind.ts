@@ -1,9 +1,11 @@
 /** `rewind` and `point` of servers and volumes, and `shoal rewind-policy`. */
+
 import type { Command } from 'commander';
 import { hasCode } from '../../proto/error.ts';
 import type { LockedPoints, RestorePoint, Rewound, Timeline } from '../../proto/rest/cluster/rewind.ts';
 import { withLocalZone } from '../../proto/rewind.ts';
 import type { Client } from '../client.ts';
+import { askFirst, withYes } from '../confirm.ts';
 import { bytes, type Column, printList, printOne, say } from '../output.ts';
 import { findByNameOrId } from '../resource/find.ts';
 import { find } from '../resource/kind.ts';
@@ -17,6 +19,8 @@ import { settingsOf } from './options.ts';
 import { showing, verb } from './verbs.ts';
 
 type Noun = 'server' | 'volume';
+
+const titles = { server: 'Server', volume: 'Volume' } as const;
 
 const listLocked = async (api: Client, noun: Noun, project = api.projectId): Promise<LockedPoints[]> => {
   const { locked } = await api.cluster.call('GET /projects/:project/locked-points', { project });
@@ -73,13 +77,14 @@ const addLockVerbs = (point: Command, noun: Noun): void => {
       printList(format, locked, columns);
     });
 
-  verb(point, `unlock <${noun}> <point...>`, "end the locks of restore points; for the cloud's admin").action(
-    async (wanted: string, pointIds: string[], _: unknown, command: Command) => {
-      const api = await settingsOf(command).client();
-      const id = await idOf(api, noun, wanted);
-      for (const pointId of new Set(pointIds)) await api.cluster.call(`DELETE ${path}`, { id, pointId });
-    },
-  );
+  withYes(
+    verb(point, `unlock <${noun}> <point...>`, "end the locks of restore points; for the cloud's admin"),
+  ).action(async (wanted: string, pointIds: string[], _: unknown, command: Command) => {
+    const api = await settingsOf(command).client();
+    const id = await idOf(api, noun, wanted);
+    await askFirst(command, `cluster.unlock${titles[noun]}Point`, `Unlock ${pointIds.join(', ')}?`);
+    for (const pointId of new Set(pointIds)) await api.cluster.call(`DELETE ${path}`, { id, pointId });
+  });
 
   verb(point, 'locked', `list the ${noun}s that have locked points, also deleted ones`)
     .option('--project <project>', 'name or id (default: yours)')
@@ -151,10 +156,11 @@ const addPointVerbs = (point: Command, noun: Noun): void => {
     });
   });
 
-  verb(point, `delete <${noun}> <point...>`, 'delete restore points').action(
+  withYes(verb(point, `delete <${noun}> <point...>`, 'delete restore points')).action(
     async (wanted: string, pointIds: string[], _: unknown, command: Command) => {
       const api = await settingsOf(command).client();
       const id = await idOf(api, noun, wanted);
+      await askFirst(command, `cluster.delete${titles[noun]}Point`, `Delete ${pointIds.join(', ')}?`);
       for (const pointId of new Set(pointIds))
         await api.cluster.call(`DELETE /${noun}s/:id/restore-points/:pointId`, { id, pointId });
     },

@@ -1,7 +1,10 @@
 /** The everyday actions on a server: `shoal server start`, `stop`, `resize` and others. */
+
 import type { Command } from 'commander';
 import { flavorForResize, growsInPlace } from '../../proto/client/size.ts';
+import type { Discard } from '../../proto/rest/discards.ts';
 import type { Client } from '../client.ts';
+import { askFirst, mustAsk, withYes } from '../confirm.ts';
 import { images } from '../image/images.ts';
 import { printList, say } from '../output.ts';
 import { find, findId } from '../resource/kind.ts';
@@ -18,6 +21,7 @@ interface Options extends SizeOptions {
   readonly image?: string;
   readonly host?: string;
   readonly cold?: true;
+  readonly yes?: true;
 }
 
 type Action = Readonly<Record<string, unknown>>;
@@ -25,6 +29,10 @@ type Action = Readonly<Record<string, unknown>>;
 interface Verb {
   readonly description: string;
   addOptions?(command: Command): void;
+  /** What it may discard. */
+  readonly discard?: Discard;
+  /** By default it always does. */
+  discardsNow?(options: Options, api: Client, serverId: string): boolean | Promise<boolean>;
   body(options: Options, api: Client, serverId: string): Action | Promise<Action>;
 }
 
@@ -39,6 +47,8 @@ const verbs: Readonly<Record<string, Verb>> = {
   reboot: {
     description: 'reboot a server',
     addOptions: (command) => command.option('--hard', 'cut the power instead of asking the guest'),
+    discard: 'compute.actOnServer:reboot',
+    discardsNow: ({ hard }) => hard === true,
     body: ({ hard }) => ({ reboot: { type: hard ? 'HARD' : 'SOFT' } }),
   },
   pause: plain('pause', 'freeze a server in memory'),
@@ -66,10 +76,14 @@ const verbs: Readonly<Record<string, Verb>> = {
     },
   },
   confirm: plain('confirmResize', 'keep the result of a resize or migration'),
-  revert: plain('revertResize', 'undo a resize or migration'),
+  revert: {
+    ...plain('revertResize', 'undo a resize or migration, and some writes since then'),
+    discard: 'compute.actOnServer:revertResize',
+  },
   rebuild: {
     description: "replace a server's own disks with an image; their data is lost",
     addOptions: (command) => command.requiredOption('--image <image>', 'name or id'),
+    discard: 'compute.actOnServer:rebuild',
     body: async ({ image }, api) => ({ rebuild: { imageRef: await findId(api, images, image) } }),
   },
   rescue: {
@@ -93,20 +107,29 @@ const verbs: Readonly<Record<string, Verb>> = {
     description:
       'start a server of a dead host on another one; local disks are made anew (admins and operators)',
     addOptions: (command) => command.option('--host <name>', 'where to (default: the best host)'),
+    discard: 'compute.actOnServer:evacuate',
+    discardsNow: async (_, { compute }, serverId) =>
+      (await compute.list('GET /servers/:serverId/shoal-disks', { serverId })).some(
+        ({ storage }) => storage === 'local',
+      ),
     body: ({ host }: { host?: string }) => ({ evacuate: { host } }),
   },
 };
 
 export const actionCommands = (server: Command): void => {
-  for (const [name, { description, addOptions, body }] of Object.entries(verbs)) {
+  for (const [name, { description, addOptions, body, discard, discardsNow }] of Object.entries(verbs)) {
     const command = verb(server, `${name} <server>`, description);
     addOptions?.(command);
+    if (discard) withYes(command);
     changing(command, servers, async (api, [wanted = ''], options: Options) => {
       const { id } = await find(api, servers, wanted);
       // Scripts confirm every resize.
       const growth = name === 'confirm' ? await lastGrowth(api, id) : undefined;
       if (growth) return { id, until: growth };
-      const { pending } = await act(api, id, await body(options, api, id));
+      const action = await body(options, api, id);
+      if (discard && mustAsk(options) && ((await discardsNow?.(options, api, id)) ?? true))
+        await askFirst(command, discard, `Really ${name} server ${JSON.stringify(wanted)}?`);
+      const { pending } = await act(api, id, action);
       return { id, until: pending };
     });
   }

@@ -4,6 +4,7 @@ import type { Command } from 'commander';
 import { requireComplete } from '../../proto/copy-result.ts';
 import { isTransient, ShoalError } from '../../proto/error.ts';
 import type { ShownStandby } from '../../proto/rest/cluster/standby.ts';
+import { askFirst, withYes } from '../confirm.ts';
 import { bytes, duration, printOne, say } from '../output.ts';
 import { type Wait, waitOption, waitUntil } from '../wait.ts';
 import { finish } from './backup-restore.ts';
@@ -104,11 +105,13 @@ const test = async (project: string, _: unknown, command: Command): Promise<void
 
 const setPaused =
   (isPaused: boolean) =>
-  async (_: unknown, command: Command): Promise<void> =>
+  async (_: unknown, command: Command): Promise<void> => {
+    if (!isPaused) await askFirst(command, 'cluster.pauseStandby', 'Resume?');
     print(
       command,
       (await settingsOf(command).operator.call('PUT /standby/following', { body: { isPaused } })).standby,
     );
+  };
 
 const promote = async (
   { force, backup, wait }: { force?: true; backup?: string; wait?: Wait },
@@ -119,6 +122,7 @@ const promote = async (
     await watch(command, wait, (seen) =>
       seen.next?.isHandedOver && !seen.isPaused ? arrival(seen) : undefined,
     );
+  if (force) await askFirst(command, 'cluster.promoteStandby', 'Run the cloud here?');
   const body = { force: force === true, ...(backup !== undefined && { backup }) };
   const { standby: begun, loss } = await operator.call('POST /standby/promote', { body });
   if (loss !== null) say(`Lost: ${loss}.`);
@@ -160,9 +164,11 @@ export const standbyCommands = (program: Command): void => {
     standby.command('pause').description('stop fetching backups, and keep all that have arrived'),
   ).action(setPaused(true));
   online(
-    standby.command('resume').description('fetch backups again, and let go of those that are held'),
+    withYes(standby.command('resume').description('fetch backups again, and let go of those that are held')),
   ).action(setPaused(false));
-  online(standby.command('promote').description("run the cloud here, from the standby's newest backup"))
+  withYes(
+    online(standby.command('promote').description("run the cloud here, from the standby's newest backup")),
+  )
     .option('--force', 'without a hand-over: lose what the first site has written since that backup')
     .option('--backup <id>', 'an older backup that "standby status" lists; needs --force')
     .addOption(waitOption('the cloud serves here'))

@@ -4,6 +4,7 @@ import type { Command } from 'commander';
 import type { Query } from '../../proto/client/port.ts';
 import { ShoalError } from '../../proto/error.ts';
 import type { Client } from '../client.ts';
+import { askFirst, withYes } from '../confirm.ts';
 import { type Format, printList, printOne } from '../output.ts';
 import { find, type Kind, nameOf, type Resource, unlessMissing } from '../resource/kind.ts';
 import { projectNames } from '../resource/project.ts';
@@ -112,14 +113,18 @@ export const addCommonVerbs = <Row extends Resource>(
   const remove = verb(noun, `delete <${noun.name()}...>`, deleteDescription).addOption(
     waitOption('they are gone'),
   );
+  if (kind.discard) withYes(remove);
   return remove.action(
-    async (wanted: string[], { wait, data, cloud, output, ...query }: Query & { wait?: Wait }) => {
+    async (wanted: string[], { wait, yes, data, cloud, output, ...query }: Query & { wait?: Wait }) => {
       const { client, format } = settingsOf(remove);
       const api = await client();
       // All are looked up first, so that a typing error deletes nothing.
       const found = new Map<string, Row>();
       for (const each of wanted) await find(api, kind, each).then((row) => found.set(row.id, row));
       const rows = [...found.values()];
+      const names = rows.map((row) => JSON.stringify(nameOf(kind, row) || row.id)).join(', ');
+      if (kind.discard)
+        await askFirst(remove, kind.discard, `Delete ${kind.noun}${rows.length > 1 ? 's' : ''} ${names}?`);
       for (const row of rows) await kind.remove(api, row, query);
       if (wait !== undefined) await waitUntilGone(api, kind, rows, wait);
       if (format === 'json')

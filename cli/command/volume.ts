@@ -4,6 +4,7 @@ import { type Command, Option } from 'commander';
 import { ShoalError } from '../../proto/error.ts';
 import type { Volume } from '../../proto/rest/volume/answers.ts';
 import type { Client } from '../client.ts';
+import { askFirst, withYes } from '../confirm.ts';
 import { images } from '../image/images.ts';
 import { wholeNumber } from '../option-values.ts';
 import { find, findId } from '../resource/kind.ts';
@@ -55,14 +56,21 @@ const addBackupVerbs = (backup: Command): void => {
       return (await api.volume.call('POST /backups', { body: { backup: fields } })).backup;
     },
   );
+  const restoring = verb(
+    backup,
+    'restore <backup>',
+    'restore a backup to a new volume, or over an existing one',
+  );
   changing(
-    verb(backup, 'restore <backup>', 'restore a backup to a new volume, or over an existing one')
+    withYes(restoring)
       .option('--name <name>', 'name of the new volume (default: that of the original)')
       .addOption(new Option('--volume <volume>', 'overwrite this volume').conflicts('name')),
     volumes,
     async (api, [wanted = ''], { volume, name }: Names) => {
       const { id } = await find(api, backups, wanted);
       const body = { restore: { name, volume_id: await findId(api, volumes, volume) } };
+      if (volume !== undefined)
+        await askFirst(restoring, 'volume.restoreBackup', `Overwrite volume ${JSON.stringify(volume)}?`);
       const { restore } = await api.volume.call('POST /backups/:id/restore', { id, body });
       return { id: restore.volume_id };
     },
@@ -161,12 +169,14 @@ export const volumeCommands = (program: Command): void => {
     volumes,
     (api, [wanted = ''], { size }: { size: number }) => act(api, wanted, { 'os-extend': { new_size: size } }),
   );
-  changing(
+  const revert = withYes(
     verb(volume, 'revert <volume> <snapshot>', 'return an unattached volume to its latest snapshot'),
-    volumes,
-    async (api, [wanted = '', snapshot]) =>
-      act(api, wanted, { revert: { snapshot_id: await findId(api, snapshots, snapshot) } }),
   );
+  changing(revert, volumes, async (api, [wanted = '', snapshot]) => {
+    const snapshot_id = await findId(api, snapshots, snapshot);
+    await askFirst(revert, 'volume.actOnVolume:revert', `Revert volume ${JSON.stringify(wanted)}?`);
+    return act(api, wanted, { revert: { snapshot_id } });
+  });
   addRewindVerbs(volume, 'volume');
   addServerVerbs(volume);
 

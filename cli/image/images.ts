@@ -17,6 +17,7 @@ export const listImages = async (api: Client, query?: QueryOf<'image', 'GET /ima
 
 export const images: Kind<Image> = {
   noun: 'image',
+  discard: 'image.deleteImage',
   columns: [
     idColumn,
     nameColumn,

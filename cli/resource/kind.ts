@@ -1,6 +1,7 @@
 /** A kind of resource, as the commands see it: how to list, find, print, delete and wait for one. */
 import type { Query } from '../../proto/client/port.ts';
 import { ShoalError, unlessMissing } from '../../proto/error.ts';
+import type { Discard } from '../../proto/rest/discards.ts';
 import type { Client } from '../client.ts';
 import type { Column } from '../output.ts';
 import { findByNameOrId } from './find.ts';
@@ -30,6 +31,8 @@ export interface Kind<Row extends Resource> {
   partsOf?(api: Client, row: Row): Promise<object>;
   show(api: Client, id: string): Promise<Row>;
   remove(api: Client, row: NoInfer<Row>, query?: Query): Promise<unknown>;
+  /** The request of `remove`, if it discards data. */
+  readonly discard?: Discard;
   /** What users call it, if that is not its `name`. */
   nameOf?(row: Row): string;
   /** For ids that are not UUIDs, and may not be listed. */

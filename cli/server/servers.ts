@@ -17,6 +17,7 @@ const list = (api: Client, query?: QueryOf<'compute', 'GET /servers'>) =>
 
 export const servers = {
   noun: 'server',
+  discard: 'compute.deleteServer',
   columns: [
     idColumn,
     nameColumn,

@@ -32,6 +32,13 @@ const kindOf = <Row extends Stored>(
     listAllProjects: (api) => list(api, { all_tenants: true }),
     projectOf,
     show,
+    discard: (
+      {
+        volume: 'volume.deleteVolume',
+        snapshot: 'volume.deleteSnapshot',
+        backup: 'volume.deleteBackup',
+      } as const
+    )[noun],
     remove: (api, { id }, query?: Query) => api.volume.call(`DELETE /${noun}s/:id`, { id, query }),
     async pending(api, row) {
       if (row.status.startsWith('error')) throw await failureOf(api, noun, row);

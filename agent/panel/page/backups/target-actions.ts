@@ -1,4 +1,5 @@
 /** What can be done with a backup target. */
+import { discards } from '../../../../proto/rest/discards.ts';
 import { cluster } from '../api.ts';
 import { href, navigate } from '../router.ts';
 import { type Action, destructive } from '../ui/action.ts';
@@ -41,14 +42,9 @@ export const otherActions = (target: Target): Action[] => {
       when: isPaused,
       run: exposedTo ? () => confirm('Resume', name, exposureText(target), resume) : resume,
     },
-    destructive(
-      'Remove',
-      name,
-      'Its backups stay where they are. To restore from them, you need the recovery key to add the target again.',
-      async () => {
-        await cluster.call('DELETE /backup/targets/:target', { target: name });
-        navigate(href('backup-targets'));
-      },
-    ),
+    destructive('Remove', name, discards['cluster.removeBackupTarget'], async () => {
+      await cluster.call('DELETE /backup/targets/:target', { target: name });
+      navigate(href('backup-targets'));
+    }),
   ];
 };

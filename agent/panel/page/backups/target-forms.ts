@@ -1,6 +1,8 @@
 /** Adding a backup target, and changing its schedule or its credentials. */
+
 import { parseRecoveryKey, recoveryKeyFile } from '../../../../proto/backup-target.ts';
 import type { TargetChanges } from '../../../../proto/rest/cluster/backup-target.ts';
+import { discards, keepsLess } from '../../../../proto/rest/discards.ts';
 import { dayMs, hourMs, KiB, MiB, parseSize } from '../../../../proto/units.ts';
 import { cluster } from '../api.ts';
 import { href, navigate } from '../router.ts';
@@ -255,6 +257,9 @@ export const openEdit = (target: Target): void =>
         check: (rate) => (parseSize(rate) ?? 0) < 64 * KiB && 'Enter at least 64K, such as 20M.',
       },
     ],
+    footer: ({ last, daily, weekly, monthly }) =>
+      keepsLess(target.retention, { last, daily, weekly, monthly }) &&
+      banner('warning', discards['cluster.changeBackupTarget']),
     submitLabel: 'Save',
     submit: ({
       everyMs,

@@ -1,6 +1,7 @@
 /** Renaming a host, maintaining it, draining it, taking it back, and removing it. */
 
 import type { Host } from '../../../../proto/rest/cluster/host.ts';
+import { discards } from '../../../../proto/rest/discards.ts';
 import { cluster } from '../api.ts';
 import { href, navigate } from '../router.ts';
 import { type Action, destructive } from '../ui/action.ts';
@@ -55,6 +56,7 @@ const openRemove = (host: Host): void =>
       host.state === 'alive'
         ? 'It has not been drained, so its data has one replica fewer until the other hosts have copied it. It cannot rejoin with its data.'
         : 'It leaves the cluster for good, and cannot rejoin with its data.',
+      ` ${discards['cluster.removeHost']}`,
       element(RemovalCosts, { host }),
     ],
     fields: [
@@ -63,7 +65,7 @@ const openRemove = (host: Host): void =>
         name: 'force',
         label: 'Force it, even without a quorum',
         type: 'checkbox',
-        hint: 'Only for a host that is lost for good. Writes that no other host has are lost.',
+        hint: 'Only for a host that is lost for good.',
         isShown: () => !isUp(host),
       },
       {

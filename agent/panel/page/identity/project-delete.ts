@@ -1,6 +1,8 @@
 /** Deleting a project with what it owns, and the deleted projects that have left something. */
+
 import { countsText, countText, runPurge } from '../../../../proto/project-purge.ts';
 import type { DeletedProject, ResourceGroup } from '../../../../proto/rest/cluster/project.ts';
+import { discards } from '../../../../proto/rest/discards.ts';
 import { cluster, keystone } from '../api.ts';
 import { ApiError, hasStatus, ignoreNotFound } from '../call.ts';
 import { href, navigate } from '../router.ts';
@@ -41,7 +43,7 @@ const openDeletion = async (id: string, name: string, isDeleted: boolean): Promi
   const progress = createStore('');
   const ownsSome = !!owned?.length;
   const effect = isDeleted
-    ? 'The project is already deleted.'
+    ? `The project is already deleted. ${discards['cluster.purgeProject']}`
     : 'Its members lose their roles, and its URLs stop working.';
   openForm(`${isDeleted ? 'Purge' : 'Delete'} ${name}?`, {
     intro: html`<p>${effect} This cannot be undone.</p>${ownsSome && html`<p>It owns:</p>${resourceList(owned)}`}`,
@@ -50,7 +52,7 @@ const openDeletion = async (id: string, name: string, isDeleted: boolean): Promi
         name: 'purge',
         type: 'checkbox',
         label: 'Delete all that it owns',
-        hint: 'Otherwise its servers keep running and its data stays, until you purge it.',
+        hint: `${discards['cluster.purgeProject']} Otherwise its servers keep running and its data stays, until you purge it.`,
         isShown: () => ownsSome && !isDeleted,
       },
     ],

@@ -1,5 +1,7 @@
 /** All users, and the page of one with their roles and groups. */
+
 import type { Body } from '../../../../proto/client/port.ts';
+import { discards } from '../../../../proto/rest/discards.ts';
 import { all, keystone } from '../api.ts';
 import { href, navigate, type PageProps } from '../router.ts';
 import { session } from '../session.ts';
@@ -91,13 +93,7 @@ const userActions = (user: directory.User): Action[] => {
       () => update({ enabled: false }),
       { when: enabled && isOther },
     ),
-    destructive(
-      'Delete',
-      name,
-      'Their roles and credentials are deleted. The servers of their projects are kept.',
-      remove,
-      { when: isOther },
-    ),
+    destructive('Delete', name, discards['identity.deleteUser'], remove, { when: isOther }),
   ];
 };
 

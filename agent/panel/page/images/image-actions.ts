@@ -1,4 +1,5 @@
 /** What can be done to an image. */
+import { discards } from '../../../../proto/rest/discards.ts';
 import { glance } from '../api.ts';
 import { currentLocation, href, navigate } from '../router.ts';
 import { mayChange, session } from '../session.ts';
@@ -24,7 +25,7 @@ export const deleteImageAction = (image: Image): Action => {
     await glance.call('DELETE /images/:image', { image: image.id });
     if (currentLocation.get().segments[1] === image.id) navigate(href('images'));
   };
-  return destructive('Delete', nameOf(image), 'Servers that were launched from it keep running.', remove, {
+  return destructive('Delete', nameOf(image), discards['image.deleteImage'], remove, {
     when: mayChange(image.owner) && !image.protected,
   });
 };

@@ -1,4 +1,5 @@
 /** The buckets of the project. */
+import { discards } from '../../../../proto/rest/discards.ts';
 import { swift } from '../api.ts';
 import { hasStatus, ignoreNotFound } from '../call.ts';
 import { href, navigate, type PageProps } from '../router.ts';
@@ -61,9 +62,15 @@ const deleteBucket = (name: string): Promise<unknown> =>
 
 const bucketActions = ({ name, count: objects }: Bucket): Action[] => [
   { label: 'Sharing', run: () => navigate(href('objects', name, '', 'settings')) },
-  destructive('Empty', name, `This deletes ${plural(objects, 'object')}.`, () => deletePrefix(name, ''), {
-    when: objects > 0,
-  }),
+  destructive(
+    'Empty',
+    name,
+    `This deletes ${plural(objects, 'object')}. ${discards['object.deleteObject']}`,
+    () => deletePrefix(name, ''),
+    {
+      when: objects > 0,
+    },
+  ),
   destructive('Delete', name, 'Only an empty bucket can be deleted.', () => deleteBucket(name)),
 ];
 

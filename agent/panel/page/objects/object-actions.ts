@@ -1,5 +1,6 @@
 /** What can be done in a folder, to an object, and to one of its versions. */
 
+import { discards } from '../../../../proto/rest/discards.ts';
 import { swift } from '../api.ts';
 import { ignoreNotFound } from '../call.ts';
 import { href, navigate } from '../router.ts';
@@ -46,7 +47,7 @@ export const uploadFiles = async (bucket: string, folder: string, files: readonl
     });
   if (existing.length === 0) return send(bucket, named);
   const subject = existing.length === 1 ? baseName(existing.join()) : plural(existing.length, 'object');
-  confirm('Replace', subject, 'The bucket keeps no versions, so the present content is lost.', async () => {
+  confirm('Replace', subject, discards['object.putObject'], async () => {
     void send(bucket, named)
       .catch((error) => showFailure('Upload failed', error))
       .then(refreshAll);
@@ -94,7 +95,9 @@ export const deleteAction = (bucket: store.BucketDetails, entries: readonly stor
       ? baseName(entries.map(store.entryName).join())
       : plural(entries.length, 'entry', 'entries');
   const folders = entries.every(store.isObject) ? '' : 'A folder is deleted with everything in it. ';
-  const effect = bucket.isVersioned ? 'You can restore old versions afterwards.' : 'This cannot be undone.';
+  const effect = bucket.isVersioned
+    ? 'You can restore old versions afterwards.'
+    : discards['object.deleteObject'];
   return destructive('Delete', subject, folders + effect, () => store.deleteEntries(bucket.name, entries));
 };
 

@@ -1,4 +1,5 @@
 /** The dialogs of the server actions that need input. */
+
 import { cloneServer } from '../../../../proto/client/clone.ts';
 import {
   allowsCustomSizes,
@@ -6,6 +7,7 @@ import {
   flavorOfSize,
   growsInPlace,
 } from '../../../../proto/client/size.ts';
+import { discards } from '../../../../proto/rest/discards.ts';
 import { cloud, cluster, compute } from '../api.ts';
 import { listBootImages } from '../images/image.ts';
 import { listHosts } from '../lookups.ts';
@@ -183,7 +185,7 @@ export const openRebuild = async (server: Server): Promise<void> => {
   const options = optionsOf(await listBootImages());
   const value = options.find((option) => option.value === imageIdOf(server))?.value ?? '';
   openForm(`Rebuild ${server.name}?`, {
-    intro: 'The root disk is erased and made again from the image. Addresses and other volumes are kept.',
+    intro: discards['compute.actOnServer:rebuild'],
     fields: [{ name: 'image', label: 'Image', options, value }],
     submitLabel: 'Rebuild',
     isDestructive: true,
@@ -217,9 +219,7 @@ export const openMove = async (server: Server): Promise<void> => {
   const isDown = isIn(server, 'UNKNOWN');
   const verb = isDown ? 'Evacuate' : 'Migrate';
   openForm(`${verb} ${server.name}`, {
-    intro:
-      isDown &&
-      'Its host is down. It starts on another host, where local disks are made again from their image.',
+    intro: isDown && `Its host is down, so it starts on another. ${discards['compute.actOnServer:evacuate']}`,
     fields: [
       { name: 'host', label: 'To host', options },
       {

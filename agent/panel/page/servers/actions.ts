@@ -1,5 +1,7 @@
 /** Everything that can be done to a server, and the states in which the API allows it. */
+
 import { deleteServer } from '../../../../proto/client/launch.ts';
+import { discards } from '../../../../proto/rest/discards.ts';
 import { cloud, compute } from '../api.ts';
 import { currentLocation, href, navigate } from '../router.ts';
 import { hasRole } from '../session.ts';
@@ -24,10 +26,9 @@ const simple = (server: Server, label: string, name: string, ...from: readonly s
   run: () => act(server, name),
 });
 
-const deleteEffect =
-  'Its disks are erased, and a floating IP from its launch is released. Volumes that you attached are kept.';
+const deleteEffect = discards['compute.deleteServer'];
 const stopEffect = 'The guest is asked to shut down, and is powered off if it does not. Its disks are kept.';
-const powerOffEffect = 'This cuts its power at once. Unsaved data is lost.';
+const powerOffEffect = discards['compute.actOnServer:shoal-powerOff'];
 
 /** Also while the guest ignores a shutdown or a reboot. */
 const mayPowerOff = (server: Server): boolean =>
@@ -44,7 +45,15 @@ export const mainActions = (server: Server): Action[] => [
   simple(server, 'Unshelve', 'unshelve', 'SHELVED', 'SHELVED_OFFLOADED'),
   simple(server, 'Leave rescue mode', 'unrescue', 'RESCUE'),
   forOperators(simple(server, 'Confirm resize', 'confirmResize', 'VERIFY_RESIZE')),
-  forOperators(simple(server, 'Revert resize', 'revertResize', 'VERIFY_RESIZE')),
+  forOperators(
+    destructive(
+      'Revert resize',
+      `of ${server.name}`,
+      discards['compute.actOnServer:revertResize'],
+      () => act(server, 'revertResize'),
+      { when: isReady(server, 'VERIFY_RESIZE') },
+    ),
+  ),
   ...[
     forOperators(
       destructive('Shut down', server.name, stopEffect, () => act(server, 'os-stop'), {
@@ -165,7 +174,7 @@ export const otherActions = (server: Server): Action[] => {
       destructive(
         'Hard reboot',
         name,
-        'This cuts its power. Unsaved data is lost.',
+        discards['compute.actOnServer:reboot'],
         () => act(server, 'reboot', { type: 'HARD' }),
         {
           when: mayReset && isUnlocked(server),

@@ -1,5 +1,7 @@
 /** A server's restore points, which the panel calls snapshots: a timeline, their policy and both ways to roll back. */
+
 import type { RestorePoint, Timeline } from '../../../../proto/rest/cluster/rewind.ts';
+import { discards } from '../../../../proto/rest/discards.ts';
 import { cluster, compute } from '../api.ts';
 import { type Action, allowed, buttons, destructive, perform } from '../ui/action.ts';
 import { choices } from '../ui/field.ts';
@@ -151,7 +153,7 @@ export const Rewind = ({ server }: { readonly server: Server }): Children => {
           destructive(
             'Delete',
             `the snapshot of ${dateTime(point.takenAt)}`,
-            'You can no longer return to it.',
+            discards['cluster.deleteServerPoint'],
             () => cluster.call('DELETE /servers/:id/restore-points/:pointId', { id, pointId: point.id }),
             { when: !point.lockedUntil },
           ),

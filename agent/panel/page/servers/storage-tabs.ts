@@ -1,4 +1,5 @@
 /** A server's volumes, and the images that were saved of it. */
+import { discards } from '../../../../proto/rest/discards.ts';
 import { type Image, listImages } from '../images/image.ts';
 import { deleteImageAction, launchFromAction } from '../images/image-actions.ts';
 import { type Action, destructive } from '../ui/action.ts';
@@ -108,7 +109,7 @@ export const SavedImages = ({ server }: { readonly server: Server }): Children =
         destructive(
           'Restore',
           nameOf(image),
-          `The root disk of ${server.name} is replaced. All changes since the image was saved are lost.`,
+          `All changes to ${server.name} since the image was saved are lost. ${discards['compute.actOnServer:rebuild']}`,
           () => rebuild(server, image.id),
           { when: image.status === 'active' && mayRebuild(server) && server.image !== '' },
         ),

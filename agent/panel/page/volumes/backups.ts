@@ -1,4 +1,5 @@
 /** Backups of volumes. */
+import { discards } from '../../../../proto/rest/discards.ts';
 import { all, cinder } from '../api.ts';
 import { destructive } from '../ui/action.ts';
 import { nameOf } from '../ui/format.ts';
@@ -26,7 +27,7 @@ export const BackupsPage = (): Children => {
           when: backup.status === 'available',
           run: () => openCreateFrom(backup, 'backup_id'),
         },
-        destructive('Delete', nameOf(backup), 'The backup is erased for good.', () =>
+        destructive('Delete', nameOf(backup), discards['volume.deleteBackup'], () =>
           cinder.call('DELETE /backups/:id', { id: backup.id }),
         ),
       ],

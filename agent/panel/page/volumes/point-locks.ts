@@ -1,5 +1,7 @@
 /** Locks on snapshots, and the deleted servers and volumes that live on in theirs. */
+
 import type { LockedPoints, RestorePoint } from '../../../../proto/rest/cluster/rewind.ts';
+import { discards } from '../../../../proto/rest/discards.ts';
 import { cluster } from '../api.ts';
 import { session } from '../session.ts';
 import { type Action, destructive } from '../ui/action.ts';
@@ -46,7 +48,7 @@ export const lockActions = ({ kind, id }: Owner, { id: pointId, ...point }: Rest
   destructive(
     'Unlock',
     `the snapshot of ${dateTime(point.takenAt)}`,
-    `It is deleted if it has expired or its ${kind} is gone.`,
+    discards[kind === 'server' ? 'cluster.unlockServerPoint' : 'cluster.unlockVolumePoint'],
     () => cluster.call(`DELETE /${kind}s/:id/restore-points/:pointId/lock`, { id, pointId }),
     { role: 'admin', when: Boolean(point.lockedUntil) },
   ),

@@ -1,4 +1,5 @@
 /** Snapshots of volumes. */
+import { discards } from '../../../../proto/rest/discards.ts';
 import { all, cinder, inProject } from '../api.ts';
 import { destructive } from '../ui/action.ts';
 import { nameOf } from '../ui/format.ts';
@@ -43,7 +44,7 @@ export const SnapshotList = ({ volume: only }: { readonly volume?: Volume }): Ch
       destructive(
         'Revert',
         `to ${nameOf(snapshot)}`,
-        'All changes to the volume since this snapshot are lost.',
+        discards['volume.actOnVolume:revert'],
         () =>
           cinder.call('POST /volumes/:id/action', {
             id: snapshot.volume_id,
@@ -51,7 +52,7 @@ export const SnapshotList = ({ volume: only }: { readonly volume?: Volume }): Ch
           }),
         { when: mayRevert(snapshot) },
       ),
-      destructive('Delete', nameOf(snapshot), 'The volume itself is kept.', () =>
+      destructive('Delete', nameOf(snapshot), discards['volume.deleteSnapshot'], () =>
         cinder.call('DELETE /snapshots/:id', { id: snapshot.id }),
       ),
     ],

@@ -1,4 +1,5 @@
 /** What can be done to a volume. */
+import { discards } from '../../../../proto/rest/discards.ts';
 import { cinder, compute, inProject } from '../api.ts';
 import { listBootImages } from '../images/image.ts';
 import { listServerNames } from '../lookups.ts';
@@ -142,7 +143,7 @@ export const volumeActions = (volume: Volume): Action[] => {
       when: isFree && volume.bootable === 'true',
       run: () => navigate(`${href('launch')}?source=${volume.id}`),
     },
-    destructive('Delete', name, 'Its data and its snapshots are erased. Backups are kept.', remove, {
+    destructive('Delete', name, discards['volume.deleteVolume'], remove, {
       when: isDeletable(volume),
     }),
   ];

@@ -1,4 +1,5 @@
 /** The volumes of the project, and the page of one. */
+import { discards } from '../../../../proto/rest/discards.ts';
 import { all, cinder, inProject } from '../api.ts';
 import { listServerNames } from '../lookups.ts';
 import { href, type PageProps } from '../router.ts';
@@ -25,7 +26,7 @@ const attachments = (volume: Volume, servers: readonly Named[]): Children =>
 
 const bulkActions = (volumes: readonly Volume[]): Action[] => {
   const some = volumes.filter(isDeletable);
-  const effect = `${some.map(nameOf).join(', ')}. Their data and snapshots are erased.`;
+  const effect = `${some.map(nameOf).join(', ')}. For each: ${discards['volume.deleteVolume']}`;
   return [
     destructive('Delete', plural(some.length, 'volume'), effect, () => forEach(some, nameOf, deleteVolume), {
       when: some.length > 0,
