@@ -126,7 +126,7 @@ export const openAdmission = (clock: Clock, parts: RenewalParts): Admit => {
       if (known) await renew(known, { grants: [], groupIds: [] });
       throw noRuleApplies(mappingId, claims);
     }
-    if (!known && (await isShutOut(directory, visitor, mapped))) throw disabled();
+    if (await isShutOut(directory, visitor, mapped, !known)) throw disabled();
     const user = await (known
       ? updateUser(directory, visitor, mapped, known)
       : createUser(directory, visitor, mapped, clock.wallMs()));

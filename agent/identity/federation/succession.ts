@@ -102,17 +102,23 @@ export const prepareSuccession = async (
   return notes;
 };
 
-/** Whether someone who has no user yet has the subject, name or address of a former user that is still disabled. */
-export const isShutOut = async (directory: Directory, visitor: Visitor, mapped: Mapped): Promise<boolean> => {
+/** Whether someone has the subject of a former user that is still disabled, or at a first login its name or address. */
+export const isShutOut = async (
+  directory: Directory,
+  visitor: Visitor,
+  mapped: Mapped,
+  isFirstLogin: boolean,
+): Promise<boolean> => {
   const { domainId, shutOut = [] } = visitor.provider;
   const name = nameOf(visitor, mapped);
-  const namesake = await directory.users.find(domainId, name);
+  const namesake = isFirstLogin && (await directory.users.find(domainId, name));
   if (namesake && isPredecessor(namesake, visitor) && !namesake.enabled) return true;
+  const issuers = new Set(shutOut.map(({ issuer }) => issuer));
+  const formerIds = [...issuers].flatMap((issuer) => idsOf(visitor, issuer));
   const alike = shutOut.filter(
     (note) =>
-      isSame(note.name, name) ||
-      isSame(note.email, mapped.email) ||
-      idsOf(visitor, note.issuer).includes(note.id),
+      formerIds.includes(note.id) ||
+      (isFirstLogin && (isSame(note.name, name) || isSame(note.email, mapped.email))),
   );
   const users = await mapLimit(alike, readsMax, ({ id }) => directory.users.get(domainId, id));
   return users.some((user) => user?.enabled === false);

@@ -41,10 +41,14 @@ test.serial('a grant replaces the roles of its group on its project, and the oth
 test.serial('a new issuer names the users that it replaces, and lets no disabled one in', async (t) => {
   const { first, next, add, logIn, enable, enter, must, oidc, domain_id } = await open(t);
   const [alice, late] = [await logIn(first, 'a1', 'alice'), await logIn(first, 'l1', 'late')];
+  await logIn(first, 'b1', 'bob');
   const kim = await logIn(first, 'k1', 'kim', 'kim@example.org');
   await enable(kim, false);
   const said = await add(next);
-  t.regex(said, /^2 users lose .* the issuer changes: alice, late\n.*\nDisabled users stay out, .*: kim\n/);
+  t.regex(
+    said,
+    /^3 users lose .* the issuer changes: alice, bob, late\n.*\nDisabled users stay out, .*: kim\n/,
+  );
   await enable(late, false);
   for (const person of [
     ['k1', 'other'],
@@ -59,8 +63,10 @@ test.serial('a new issuer names the users that it replaces, and lets no disabled
   t.not(again.user.id, kim.user.id);
 
   await enable(again, false);
-  t.regex(await add(first), /^1 user gains their former access again, .*: alice\n/);
+  await enable(await logIn(next, 'b1', 'robert'), false);
+  t.regex(await add(first), /^2 users gain their former access again, .*: alice, bob\n/);
   t.is((await logIn(first, 'k1', 'kim')).status, 401);
+  t.is((await logIn(first, 'b1', 'bob')).status, 401);
   t.is((await enter(alice.token)).status, 404);
   const back = await logIn(first, 'a1', 'alice');
   t.is(back.user.id, alice.user.id);

@@ -52,7 +52,7 @@ serial('login-source: add tests before it saves, and remove keeps the other rule
   t.deepEqual(await enabled(), ['ann']);
   t.like((await asAdmin('GET', configPath)).body.config, { ...rules, ldap: { use_tls: true } });
   t.regex((await shoal('list')).out, /\ncorp +ldap +corp +ldap:/);
-  await shoal('remove corp');
+  t.regex((await shoal('remove corp')).err, /^1 user loses all access.*: ann\n/);
   t.deepEqual((await asAdmin('GET', configPath)).body.config, rules);
   await t.throwsAsync(shoal('remove corp'), { code: 'NOT_FOUND' });
 });
