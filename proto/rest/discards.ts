@@ -13,6 +13,7 @@ const pointLoss = 'You can no longer return to this state.';
 const unlockLoss = 'It is deleted if it has expired, or if its server or volume is gone.';
 const powerLoss = 'This cuts its power at once. Unsaved data is lost.';
 const projectLoss = "The project's servers, volumes, images and objects are erased for good.";
+const objectLoss = 'What is deleted is erased for good, unless the bucket keeps a version of it.';
 const overwriteLoss = 'The bucket keeps no versions, so the present content is lost.';
 
 export const discards = {
@@ -48,7 +49,9 @@ export const discards = {
   'volume.deleteBackup': backupLoss,
   'volume.actOnBackup:os-force_delete': backupLoss,
 
-  'object.deleteObject': 'What is deleted is erased for good, unless the bucket keeps a version of it.',
+  'object.deleteObject': objectLoss,
+  /** With `bulk-delete`. */
+  'object.updateAccount': objectLoss,
   /** Over an object, in a bucket without versions. */
   'object.putObject': overwriteLoss,
   'object.copyObject': overwriteLoss,

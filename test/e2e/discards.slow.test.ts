@@ -130,7 +130,6 @@ test('a command asks nothing where nothing is lost', async (t) => {
 for (const { key, at, row, label, fields = {}, upload, seen } of panelTrials)
   test(`${label ?? 'an upload'} at ${at} asks before ${key}`, async (t) => {
     const page = await panels.as('admin');
-    page.setDefaultTimeout(25_000);
     Object.assign(state, { sent: [], seen });
     await page.route(
       ({ pathname }) => Object.values(apiPrefix).some((prefix) => pathname.startsWith(`${prefix}/`)),

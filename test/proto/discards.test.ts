@@ -14,12 +14,6 @@ test('every changing route and action either discards data or is known to keep i
   );
 });
 
-/** Requests that a client's code has, but never sends on their own. */
-const unsent = {
-  cli: ['compute.deleteImage', 'compute.deleteVolume', 'compute.deleteSnapshot'],
-  'agent/panel': [],
-};
-
 for (const [client, trials] of Object.entries({ cli: commandTrials, 'agent/panel': panelTrials }))
   test(`each discarding request of ${client} has a trial`, (t) => {
     const source = globSync(`${client}/**/*.ts`)
@@ -30,7 +24,7 @@ for (const [client, trials] of Object.entries({ cli: commandTrials, 'agent/panel
       (action
         ? new RegExp(`'${action}'[,):]|\\{ ${action}:`).test(source)
         : source.includes(`'${method} ${path.replace(apiRoot[api], '')}'`));
-    const tried = new Set([...trials.map(({ key }) => key), ...unsent[client]]);
+    const tried = new Set(trials.map(({ key }) => key));
     const sent = changingRoutes.filter((each) => each.key in discards && isSent(each)).map(({ key }) => key);
     t.true(sent.length > 10);
     t.deepEqual(

@@ -84,7 +84,7 @@ const names = {
     createHealthMonitor updateHealthMonitor deleteHealthMonitor`,
   // Only an empty container can be deleted.
   object: `
-    updateAccount createAccount createContainer updateContainer deleteContainer updateObject`,
+    createAccount createContainer updateContainer deleteContainer updateObject`,
   // A rewind keeps the present as a restore point, and a new policy leaves the points that exist.
   cluster: `
     changeHost addHostDisk drainHostDisk offerHostDevice withdrawHostDevice createInvite revokeInvite changeLayout

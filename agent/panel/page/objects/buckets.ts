@@ -65,7 +65,7 @@ const bucketActions = ({ name, count: objects }: Bucket): Action[] => [
   destructive(
     'Empty',
     name,
-    `This deletes ${plural(objects, 'object')}. ${discards['object.deleteObject']}`,
+    `This deletes ${plural(objects, 'object')}. ${discards['object.updateAccount']}`,
     () => deletePrefix(name, ''),
     {
       when: objects > 0,

@@ -97,7 +97,7 @@ export const deleteAction = (bucket: store.BucketDetails, entries: readonly stor
   const folders = entries.every(store.isObject) ? '' : 'A folder is deleted with everything in it. ';
   const effect = bucket.isVersioned
     ? 'You can restore old versions afterwards.'
-    : discards['object.deleteObject'];
+    : discards['object.updateAccount'];
   return destructive('Delete', subject, folders + effect, () => store.deleteEntries(bucket.name, entries));
 };
 
