@@ -37,6 +37,7 @@ const names = {
     actOnServer:os-getSPICEConsole actOnServer:os-start actOnServer:os-stop actOnServer:pause actOnServer:unpause
     actOnServer:addFloatingIp actOnServer:removeFloatingIp actOnServer:addSecurityGroup
     actOnServer:removeSecurityGroup actOnServer:os-getConsoleOutput actOnServer:os-getVNCConsole
+    actOnServer:shoal-growRootDisk
     actOnServer:os-getSerialConsole actOnServer:resetNetwork replaceMetadata updateMetadata setMetadataItem
     deleteMetadataItem attachInterface detachInterface clearPassword createRemoteConsole abortServerMigration
     completeServerMigration changeServerHardware createSecurityGroup updateSecurityGroup deleteSecurityGroup
