@@ -237,7 +237,7 @@ export const addRewindVerbs = (parent: Command, noun: Noun): void => {
       .option('--stopped', 'leave the server, or the new one, stopped')
       .option(
         '--new-instance',
-        'with --as: a new instance id and no user data, so that cloud-init sets up the network again',
+        'with --as: a new instance id and none of its user data, so that cloud-init sets up the network again',
       );
   addPointVerbs(parent.command('point').description(`manage the restore points of ${noun}s`), noun);
 };

@@ -26,7 +26,7 @@ const NewRestore = Type.Object(
     into: Name,
     /** For a server or a project: start no server. Default: those start that were running. */
     stopped: Type.Optional(Type.Boolean()),
-    /** For a server or a project: the guest gets a new instance id and no user data. */
+    /** For a server or a project: the guest gets a new instance id, and not the original's user data. */
     newInstance: Type.Optional(Type.Boolean()),
   },
   { additionalProperties: false },

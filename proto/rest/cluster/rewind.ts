@@ -71,7 +71,7 @@ const Rewind = Type.Object(
     ),
     /** For a server: leave it, or its copy, stopped. */
     stopped: Type.Optional(Type.Boolean()),
-    /** For a server's copy: the guest gets a new instance id and no user data. */
+    /** For a server's copy: the guest gets a new instance id, and not the original's user data. */
     newInstance: Type.Optional(Type.Boolean()),
   },
   Strict,
