@@ -12,6 +12,7 @@ import type { Formats } from '../membership/formats.ts';
 import type { Member, Members } from '../membership/port.ts';
 import type { Rpc } from '../peer/port.ts';
 import type { Runtime } from '../runtime/ports.ts';
+import { reportUnexpected } from '../runtime/unexpected.ts';
 import { checkMarker, ensureMarker } from './archive/marker.ts';
 import { folderOf } from './archive/names.ts';
 import type { TargetAccess } from './archive/port.ts';
@@ -90,7 +91,7 @@ export const openProbe = (parts: {
         other.key === target.key &&
         (await sealedOf(other)
           .get(name, time.signal)
-          .catch(() => undefined)));
+          .catch(reportUnexpected(runtime, 'look whether two targets are in one place'))));
     if (isSame)
       throw new ShoalError(
         'CONFLICT',

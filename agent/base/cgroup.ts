@@ -19,7 +19,7 @@ import { unlessAbsent } from './absent.ts';
 const defaultShares = 1_024;
 export const defaultPeriodUs = 100_000;
 /** The file in a folder that lists its groups. */
-const recordFile = 'cgroups';
+export const recordFile = 'cgroups';
 const mountTimeoutMs = 30 * secondMs;
 
 export interface MachineSize {

@@ -1,17 +1,22 @@
 /** What /proc says of a process. One that has ended gives an empty answer, and any other failure is thrown. */
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
+import { readdir, realpath } from 'node:fs/promises';
 import { ifPresent, unlessAbsent } from './absent.ts';
 
 export const allPids = (): number[] => readdirSync('/proc').map(Number).filter(Number.isInteger);
 
 /** The kernel shows an agent all processes that it can have started, so one that it hides is somebody else's. */
+const unlessHidden = (thrown: unknown): undefined => {
+  const { code } = thrown as NodeJS.ErrnoException;
+  // EINVAL: the files of a network namespace, when the process has just left it.
+  return code === 'EACCES' || code === 'EPERM' || code === 'EINVAL' ? undefined : unlessAbsent(thrown);
+};
+
 const orEmpty = (read: () => string): string => {
   try {
     return read();
   } catch (thrown) {
-    const { code } = thrown as NodeJS.ErrnoException;
-    // EINVAL: the files of a network namespace, when the process has just left it.
-    return code === 'EACCES' || code === 'EPERM' || code === 'EINVAL' ? '' : (unlessAbsent(thrown) ?? '');
+    return unlessHidden(thrown) ?? '';
   }
 };
 
@@ -40,6 +45,15 @@ export const oldestFirst = (pids: readonly number[]): number[] =>
 
 /** As a detached child does, and none of the processes that it starts. */
 export const leadsSession = (pid: number): boolean => Number(statusFieldsOf(pid)[3]) === pid;
+
+/** The files below a folder that were deleted or replaced while the process has them open, relative to that folder. */
+export const deletedOpenFiles = async (pid: number, folder: string): Promise<string[]> => {
+  const [start, end] = [`${(await realpath(folder).catch(unlessAbsent)) ?? folder}/`, ' (deleted)'];
+  return ((await readdir(`/proc/${pid}/fd`).catch(unlessHidden)) ?? [])
+    .map((fd) => processLink(pid, `fd/${fd}`))
+    .filter((path) => path.startsWith(start) && path.endsWith(end))
+    .map((path) => path.slice(start.length, -end.length));
+};
 
 /** It may have ended just now. */
 export const signalProcess = (pid: number | undefined, signal: NodeJS.Signals): void =>

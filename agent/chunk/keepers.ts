@@ -6,6 +6,7 @@
 import type { ChunkId, HostId } from '../../proto/ids.ts';
 import { mapLimit } from '../base/map-limit.ts';
 import { type Reconciler, startReconciler } from '../runtime/reconciler.ts';
+import { reportUnexpected } from '../runtime/unexpected.ts';
 import type { KeyValue } from '../store/key-value.ts';
 import { sub } from '../store/namespace.ts';
 import type { PutAs } from './class/placer.ts';
@@ -171,7 +172,9 @@ export const openKeepers = (
     async suspect(ids, from) {
       const good = await mapLimit(ids.filter(owned), limits.verifyInFlightMax, async (id) => ({
         id,
-        good: (await files.read(id).catch(() => undefined)) !== undefined,
+        good:
+          (await files.read(id).catch(reportUnexpected({ log }, 'read a suspect chunk', 'DAMAGED'))) !==
+          undefined,
       }));
       const absent = good.filter((found) => !found.good).map(({ id }) => id);
       for (const id of absent) get.hint(id, from);

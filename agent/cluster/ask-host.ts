@@ -5,6 +5,8 @@ import type { HostId } from '../../proto/ids.ts';
 import { parseMessage } from '../../proto/message/chunk.ts';
 import type { Member, Members } from '../membership/port.ts';
 import type { Rpc } from '../peer/port.ts';
+import type { Runtime } from '../runtime/ports.ts';
+import { reportUnexpected } from '../runtime/unexpected.ts';
 import { healthAskMs, hostDetailAskMs } from './limits.ts';
 
 export interface AskParts {
@@ -28,9 +30,9 @@ export const askHost = async (
   });
 };
 
-/** For lists. Undefined for a host that is down or runs an earlier release. */
+/** For lists. Undefined for a host that is down or runs an earlier release. Any other failure is logged too, and spoils no list. */
 export const tryAskHost = async <Schema extends TSchema>(
-  { rpc, members }: AskParts,
+  { runtime, rpc, members }: AskParts & { readonly runtime: Runtime },
   host: HostId,
   method: string,
   schema: Schema,
@@ -39,5 +41,5 @@ export const tryAskHost = async <Schema extends TSchema>(
     ? rpc
         .request(host, method, {}, { timeoutMs: healthAskMs })
         .then((answer) => parseMessage(`the answer to ${method}`, schema, answer))
-        .catch(() => undefined)
+        .catch(reportUnexpected(runtime, `get ${method} from host ${host}`, 'NOT_IMPLEMENTED'))
     : undefined;

@@ -13,6 +13,8 @@ import type { KernelLink } from '../fabric/spec/kernel-link.ts';
 import type { Api } from '../http/frame.ts';
 import type { Member, Members } from '../membership/port.ts';
 import type { Rpc } from '../peer/port.ts';
+import type { Runtime } from '../runtime/ports.ts';
+import { reportUnexpected } from '../runtime/unexpected.ts';
 import { findHost } from './find-host.ts';
 import { lastLines, ownLog } from './host-log.ts';
 import { healthAskMs, hostDetailAskMs } from './limits.ts';
@@ -46,6 +48,7 @@ const ownInterfaces = async (runProgram: typeof run): Promise<HostInterface[]> =
   (JSON.parse(await runProgram(['ip', '-json', '-details', 'address'])) as KernelLink[]).map(interfaceOf);
 
 export const serveHostDetails = (parts: {
+  readonly runtime: Runtime;
   readonly rpc: Rpc;
   readonly http: Api;
   readonly members: Members;
@@ -90,7 +93,10 @@ export const serveHostDetails = (parts: {
   http.serve(routes.listCertificates, async () => {
     const hosts = members.list().map(async (member) => ({
       name: member.name,
-      certificates: await ask(member, 'certificates', {}, healthAskMs).catch(() => null),
+      certificates:
+        (await ask(member, 'certificates', {}, healthAskMs).catch(
+          reportUnexpected(parts.runtime, 'list the certificates of a host', 'NOT_IMPLEMENTED'),
+        )) ?? null,
     }));
     return { body: { hosts: await Promise.all(hosts) } };
   });

@@ -1,4 +1,6 @@
 /** What each host still has to do: it alone knows. Whoever is asked for the whole asks all that can be reached. */
+
+import { ShoalError } from '../../proto/error.ts';
 import type { CheckResult } from '../../proto/finding.ts';
 import type { HostId } from '../../proto/ids.ts';
 import { type Code, codeName, codes } from '../../proto/policy.ts';
@@ -7,6 +9,8 @@ import type { Rpc } from '../peer/port.ts';
 import type { Voters } from '../register/voters.ts';
 import type { Moving } from '../ring/moving.ts';
 import type { DataSize } from '../ring/port.ts';
+import type { Runtime } from '../runtime/ports.ts';
+import { reportUnexpected } from '../runtime/unexpected.ts';
 import { healthAskMs } from './limits.ts';
 
 export interface HostState {
@@ -90,6 +94,7 @@ export interface ChunkWriteTime {
 export type HostStates = ReadonlyMap<HostId, HostState | undefined>;
 
 export interface StateOf {
+  readonly runtime: Runtime;
   readonly rpc: Rpc;
   state(): HostState;
 }
@@ -156,15 +161,28 @@ const isState = (value: unknown): value is HostState =>
   (value.waits === undefined || isWaits(value.waits)) &&
   (value.moving === null || hasNumbers(value.moving, ['rowsLeft', 'bytesLeft']));
 
-export const askState = async (rpc: Rpc, host: HostId): Promise<HostState | undefined> => {
-  const answer = await rpc.request(host, stateMethod, {}, { timeoutMs: healthAskMs }).catch(() => undefined);
-  return isState(answer) ? answer : undefined;
+const checkState = (answer: unknown): HostState => {
+  if (isState(answer)) return answer;
+  throw new ShoalError(
+    'BAD_REQUEST',
+    "Cannot read a message as a host's state: it does not match its schema",
+  );
 };
 
-export const askStates = async ({ rpc }: StateOf, members: Members): Promise<HostStates> => {
+/** Undefined where there is no usable answer, which health shows as HOST_SILENT. The log has any cause but silence. */
+export const askState = (
+  { runtime, rpc }: Omit<StateOf, 'state'>,
+  host: HostId,
+): Promise<HostState | undefined> =>
+  rpc
+    .request(host, stateMethod, {}, { timeoutMs: healthAskMs })
+    .then(checkState)
+    .catch(reportUnexpected(runtime, `get the state of host ${host}`, 'NOT_IMPLEMENTED'));
+
+export const askStates = async (parts: StateOf, members: Members): Promise<HostStates> => {
   const asked = members.list().filter((member) => members.isReachable(member.hostId));
   return new Map(
-    await Promise.all(asked.map(async ({ hostId }) => [hostId, await askState(rpc, hostId)] as const)),
+    await Promise.all(asked.map(async ({ hostId }) => [hostId, await askState(parts, hostId)] as const)),
   );
 };
 

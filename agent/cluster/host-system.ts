@@ -4,6 +4,7 @@ import { HostSystem } from '../../proto/rest/cluster/host.ts';
 import type { Gauges } from '../base/gauges.ts';
 import type { Members } from '../membership/port.ts';
 import type { Rpc } from '../peer/port.ts';
+import type { Runtime } from '../runtime/ports.ts';
 import { tryAskHost } from './ask-host.ts';
 
 const method = 'cluster.system';
@@ -11,11 +12,11 @@ const method = 'cluster.system';
 /** Undefined for a host that is down or runs an earlier release. */
 export type SystemOf = (host: HostId) => Promise<HostSystem | undefined>;
 
-export const serveSystem = (rpc: Rpc, members: Members, gauges: Gauges): SystemOf => {
+export const serveSystem = (runtime: Runtime, rpc: Rpc, members: Members, gauges: Gauges): SystemOf => {
   rpc.handle(method, () => ({
     kernel: gauges.kernel(),
     cpuModel: gauges.cpuModel(),
     cpuCount: gauges.cpuCount(),
   }));
-  return (host) => tryAskHost({ rpc, members }, host, method, HostSystem);
+  return (host) => tryAskHost({ runtime, rpc, members }, host, method, HostSystem);
 };

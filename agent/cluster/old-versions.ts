@@ -7,6 +7,7 @@ import type { Formats } from '../membership/formats.ts';
 import type { Members } from '../membership/port.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import { startReconciler } from '../runtime/reconciler.ts';
+import { reportUnexpected } from '../runtime/unexpected.ts';
 import type { UnusedUpdates } from './unused-updates.ts';
 import { plural, shortList } from './wording.ts';
 
@@ -30,7 +31,10 @@ export const watchOldVersions = (
     const name = members.get(members.self)?.name ?? members.self;
     const subject = hostSubject(members.self, name);
     const { runningKernel, newerKernel: kernel, machinesOnOldQemu: ids } = await parts.findUpdates();
-    const servers = ids.length > 0 ? await parts.ownServers().catch(() => []) : [];
+    const servers =
+      ids.length > 0
+        ? ((await parts.ownServers().catch(reportUnexpected(runtime, 'list the servers of this host'))) ?? [])
+        : [];
     const names = ids.map((id) => JSON.stringify(servers.find((server) => server.id === id)?.name ?? id));
     findings = [
       kernel !== undefined &&

@@ -43,7 +43,7 @@ export const serveOperator = (parts: OperatorParts): HostParts['askHealth'] => {
   const askHealth: HostParts['askHealth'] = () => healthOf(parts.health, members, layout.describe(), facts());
   serveHosts({ ...parts, askHealth });
   serveLayout(parts);
-  serveUpkeep(parts);
+  serveUpkeep({ ...parts, runtime: parts.health.runtime });
   http.serve(clusterRoutes.ping, async () => ({ body: { ready: parts.isReady() } }));
 
   http.serve(clusterRoutes.showHealth, async () => ({

@@ -3,12 +3,14 @@ import { open, readdir, readlink } from 'node:fs/promises';
 import { release, version } from 'node:os';
 import { join } from 'node:path';
 import { KiB } from '../../proto/units.ts';
+import { unlessAbsent } from '../base/absent.ts';
 import { findMachineProcess } from '../hypervisor/machine-process.ts';
 
 /** The setup code of an x86 kernel, which names its build, is at most this long. */
 const setupBytes = 32 * KiB;
 
-const namesIn = (folder: string): Promise<string[]> => readdir(folder).catch(() => []);
+const namesIn = async (folder: string): Promise<string[]> =>
+  (await readdir(folder).catch(unlessAbsent)) ?? [];
 
 /** `6.1.0-37-cloud-amd64` gives `-cloud-amd64`. A kernel of another flavour is no update. */
 const flavourOf = (name: string): string => /(-[a-z]\w*)*$/.exec(name)?.[0] ?? '';

@@ -11,6 +11,8 @@ import { clusterRoutes } from '../../proto/rest/cluster.ts';
 import type { Api, Call } from '../http/frame.ts';
 import type { Members } from '../membership/port.ts';
 import type { Rpc } from '../peer/port.ts';
+import type { Runtime } from '../runtime/ports.ts';
+import { reportUnexpected } from '../runtime/unexpected.ts';
 import { healthAskMs } from './limits.ts';
 
 const HostUpkeep = Type.Object({ repair: RepairState, scrub: ScrubState });
@@ -29,10 +31,12 @@ const showMethod = 'cluster.upkeep';
 const runMethod = (what: Kind): string => `cluster.run-${what}`;
 
 export const serveUpkeep = ({
+  runtime,
   http,
   members,
   upkeep,
 }: {
+  readonly runtime: Runtime;
   readonly http: Api;
   readonly members: Members;
   readonly upkeep: UpkeepOf;
@@ -48,7 +52,9 @@ export const serveUpkeep = ({
   /** Undefined where nobody answered. */
   const askHost = (host: HostId, method: string): Promise<unknown> =>
     members.isReachable(host)
-      ? rpc.request(host, method, {}, { timeoutMs: healthAskMs }).catch(() => undefined)
+      ? rpc
+          .request(host, method, {}, { timeoutMs: healthAskMs })
+          .catch(reportUnexpected(runtime, 'ask a host about its upkeep', 'NOT_IMPLEMENTED'))
       : Promise.resolve(undefined);
 
   const show = async <K extends Kind>(what: K) => ({

@@ -1,6 +1,6 @@
 /** What every step of the start-up gets: the data directory, its settings, and hooks for shutdown and health. */
 
-import type { CheckResult } from '../../proto/finding.ts';
+import { type CheckResult, hostFinding } from '../../proto/finding.ts';
 import { hideKnownSecretsIn } from '../base/known-secrets.ts';
 import { type DeletionEvents, deletionEvents } from '../cluster/deletion-events.ts';
 import { type ClusterClock, clusterClock } from '../membership/clock/cluster-clock.ts';
@@ -28,6 +28,15 @@ export interface AgentContext {
   findings(): CheckResult[];
 }
 
+/** One check that throws must not hide the findings of the others. */
+export const runCheck = (check: () => readonly CheckResult[]): readonly CheckResult[] => {
+  try {
+    return check();
+  } catch (error) {
+    return [hostFinding('CHECK_FAILED', `one of its health checks fails: ${error}`)];
+  }
+};
+
 export const openContext = (
   { runtime, machine, directory, stopping }: Pick<AgentContext, 'directory' | 'stopping'> & World,
   parts: AsyncDisposableStack,
@@ -48,6 +57,6 @@ export const openContext = (
         runtime.log.debug('closed', { part, ms: Math.round(runtime.clock.monotonicMs() - start) });
       }),
     addHealthCheck: (check) => void checks.push(check),
-    findings: () => hideKnownSecretsIn(checks.flatMap((check) => check())),
+    findings: () => hideKnownSecretsIn(checks.flatMap(runCheck)),
   };
 };

@@ -26,6 +26,7 @@ import { verifySignature } from '../peer/host-key.ts';
 import type { Keyring } from '../peer/keys/keyring.ts';
 import { type OwnRing, openRing } from '../ring/open-ring.ts';
 import { rosterVoterChoice } from '../ring/roster-voters.ts';
+import { reportUnexpected } from '../runtime/unexpected.ts';
 import { sub } from '../store/namespace.ts';
 import { type OpenTables, openTables } from '../table/tables.ts';
 import type { HostClasses } from './disk-classes.ts';
@@ -122,16 +123,19 @@ export const openCore = async (node: Node): Promise<Core> => {
   closing('port probes', portProbes.stop);
   node.addHealthCheck(portProbes.findings);
 
+  const life = openFirstLife(directory, files);
   const ring = openRing(
     { runtime, rpc, gossip, roster, members, formats, signer: hostSigner, keyValue: sub(keyValue, 'ring') },
     {
       ...profile.ring,
       isFounder: cluster.founder === peer.self,
-      life: openFirstLife(directory, files),
+      life,
       draining: members.setDraining,
     },
   );
   closing('ring', () => ring.stop());
+  if (life.isFirst && ring.newest > 0)
+    await life.ended().catch(reportUnexpected(runtime, 'write layout.known again'));
   // Until the operator API opens, which also knows the erasure codes and the disks' logs.
   roster.setNeeded(
     (host, isLeft) => !!whyNeeded(lossOf(layoutQuorums(ring)), host, (other) => !isLeft(other)),

@@ -18,6 +18,7 @@ import { checker } from '../peer/check.ts';
 import type { Rpc } from '../peer/port.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import { type Reconciler, startReconciler } from '../runtime/reconciler.ts';
+import { reportUnexpected } from '../runtime/unexpected.ts';
 
 const method = 'presence';
 const tellEveryMs = 3 * secondMs;
@@ -95,7 +96,9 @@ export const openDuplicateWatch = async (
   { directory, address }: { readonly directory: string; readonly address: string },
 ): Promise<DuplicateWatch> => {
   const { runtime, files, rpc } = parts;
-  const boot = await files.read('/proc/sys/kernel/random/boot_id').catch(() => undefined);
+  const boot = await files
+    .read('/proc/sys/kernel/random/boot_id')
+    .catch(reportUnexpected(runtime, 'read the id of this boot'));
   const own = { address, bootId: Buffer.from(boot ?? []).toString(), startedAtMs: runtime.clock.wallMs() };
   let junior: string | undefined;
   let telling: Reconciler | undefined;
@@ -103,19 +106,21 @@ export const openDuplicateWatch = async (
 
   /** Resolves with the rivals. Throws CONFLICT if this agent must stop. */
   const tell = async (isServing: boolean, signal: AbortSignal): Promise<NonNullable<PresenceAnswer>[]> => {
-    const ask = (host: HostId): Promise<PresenceAnswer> =>
+    const ask = (host: HostId): Promise<PresenceAnswer | undefined> =>
       rpc
         .request(host, method, { ...own, isServing }, { timeoutMs: answerMs, signal })
         .then(checkAnswer)
-        .catch(() => null);
+        .catch(reportUnexpected(runtime, 'tell a host of this agent', 'NOT_IMPLEMENTED', 'NOT_ON_ROSTER'));
     const answers = await Promise.all(parts.witnesses().slice(0, witnessesAsked).map(ask));
-    const rivals = answers.filter((answer) => answer !== null);
+    const rivals = answers.flatMap((answer) => answer ?? []);
     const original = rivals.find(({ isSenior, isRunning }) => isSenior && isRunning);
     if (!original) return rivals;
     const text =
       `Cannot run this host at ${address}: it already runs at ${original.address}, and ${directory} is a copy. ` +
       `Empty the directory, and join as a new host. If the other machine is gone for good, delete ${markOf(directory)}`;
-    await files.write(markOf(directory), `${text}\n`).catch(() => {});
+    await files
+      .write(markOf(directory), `${text}\n`)
+      .catch(reportUnexpected(runtime, 'mark the data directory as a copy'));
     throw new ShoalError('CONFLICT', text);
   };
 

@@ -20,6 +20,7 @@ import { portableKeys } from '../peer/keys/portable-keys.ts';
 import type { Rpc } from '../peer/port.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import { type Reconciler, startReconciler } from '../runtime/reconciler.ts';
+import { reportUnexpected } from '../runtime/unexpected.ts';
 
 const method = 'keys.id';
 const answerMs = 2 * secondMs;
@@ -62,9 +63,12 @@ export const openKeyCheck = (parts: KeyCheckParts, directory: string): KeyCheck 
     const confirmed = await files
       .read(confirmation)
       .then((bytes) => bytes && decodeCheckedJson(bytes))
-      .catch(() => undefined);
+      .catch(reportUnexpected(runtime, 'read the confirmed key'));
     if (confirmed === own) return;
-    if (isShared) await files.write(confirmation, encodeCheckedJson(own)).catch(() => {});
+    if (isShared)
+      await files
+        .write(confirmation, encodeCheckedJson(own))
+        .catch(reportUnexpected(runtime, 'record the confirmed key', 'DISK_FULL'));
     else if (confirmed)
       refuse(
         `its key has changed. Copy it from another host, or delete ${confirmation} if this key is right`,
@@ -72,21 +76,23 @@ export const openKeyCheck = (parts: KeyCheckParts, directory: string): KeyCheck 
   };
 
   const check = async (signal: AbortSignal): Promise<void> => {
-    const ask = (host: HostId): Promise<{ readonly host: HostId; readonly id: string }[]> =>
+    const ask = (host: HostId): Promise<{ readonly host: HostId; readonly id: string } | undefined> =>
       rpc
         .request(host, method, null, { timeoutMs: answerMs, signal })
-        .then((id) => [{ host, id: checkId(id) }])
-        .catch(() => []);
-    const answers = (await Promise.all(parts.witnesses().map(ask))).flat();
+        .then((id) => ({ host, id: checkId(id) }))
+        .catch(reportUnexpected(runtime, 'compare keys with a host', 'NOT_IMPLEMENTED', 'NOT_ON_ROSTER'));
+    const answers = (await Promise.all(parts.witnesses().map(ask))).flatMap((answer) => answer ?? []);
     // A host that another agrees with leaves the matter to the one that stands alone.
     const isShared = answers.some(({ id }) => id === own);
     differing = isShared ? [] : answers.map(({ host }) => host);
     if (differing.length > new Set(answers.map(({ id }) => id)).size) {
-      await files.write(verdict, own).catch(() => {});
+      await files.write(verdict, own).catch(reportUnexpected(runtime, 'record that the key is outvoted'));
       refuse(`its key is not that of ${nameList(differing.map(parts.nameOf))}. Copy it from another host`);
     }
     await checkUnchanged(isShared);
-    const outvoted = await files.read(verdict).catch(() => undefined);
+    const outvoted = await files
+      .read(verdict)
+      .catch(reportUnexpected(runtime, 'read whether the key is outvoted'));
     if (!outvoted) return;
     if (!isShared && Buffer.from(outvoted).toString() === own)
       refuse(`two hosts had another key. Copy it from one, or delete ${verdict} if this key is right`);

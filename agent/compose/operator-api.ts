@@ -80,6 +80,7 @@ export const openOperatorApi = (
   });
   core.closing('write times', writeTimes.stop);
   const health = {
+    runtime,
     rpc,
     askRoom: openRoomSurvey(runtime, members, compute.surveyRoom),
     state: () => ({
@@ -112,6 +113,7 @@ export const openOperatorApi = (
     }).stop,
   );
   serveHostDetails({
+    runtime,
     rpc,
     http,
     members,
@@ -149,10 +151,10 @@ export const openOperatorApi = (
       },
     },
     layout: ring,
-    directoriesOf: serveDirectories({ rpc, members }, async () =>
+    directoriesOf: serveDirectories({ runtime, rpc, members }, async () =>
       (await hostDirectories(runtime.timers, core.classes)).map(hostDisks.describe),
     ),
-    systemOf: serveSystem(rpc, members, machine.gauges),
+    systemOf: serveSystem(runtime, rpc, members, machine.gauges),
     storageAddressOf: (hostId) =>
       (hostId === peer.self ? peer.addresses() : peer.addressesOf(hostId))?.storage?.split(':')[0],
     apiAddressOf: (hostId) => (hostId === apiAddress.holder() ? apiAddress.current() : undefined),

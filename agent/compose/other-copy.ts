@@ -22,7 +22,7 @@ export const awaitOtherCopy = async (
   onWait?: () => void,
 ): Promise<void> => {
   const isIntact = async (host: HostId): Promise<boolean> => {
-    const state = await askState(rpc, host);
+    const state = await askState({ runtime, rpc }, host);
     return state?.isWhole === true && state.layoutNewest > 0;
   };
   for (let asks = 0; ; asks++) {

@@ -33,6 +33,7 @@ import type { OpenDisks } from '../disk/open-disks.ts';
 import { openDuty } from '../membership/duty.ts';
 import { openRecords as openObjectRecords } from '../object/records.ts';
 import { startReconciler } from '../runtime/reconciler.ts';
+import { reportUnexpected } from '../runtime/unexpected.ts';
 import { reopened } from '../table/reopened.ts';
 import type { Core } from './core.ts';
 import { openVolumeDisks } from './disks.ts';
@@ -51,7 +52,9 @@ const awaitQuiet = async ({ runtime, members, peer }: Core, signal: AbortSignal)
   const sinceMs = clock.monotonicMs();
   const isQuiet = async ({ hostId }: (typeof others)[number]): Promise<boolean> =>
     members.isReachable(hostId)
-      ? (await peer.rpc.request(hostId, lookMethod, null, { signal }).catch(() => false)) === true
+      ? (await peer.rpc
+          .request(hostId, lookMethod, null, { signal })
+          .catch(reportUnexpected(runtime, 'ask a host whether it is quiet', 'NOT_IMPLEMENTED'))) === true
       : clock.monotonicMs() - sinceMs > restartMs;
   // An earlier worker may still trust its claim.
   if (others.length > 0) await timers.sleep(claimTrustMs, signal);

@@ -3,10 +3,11 @@
  * that lost its disk, which copies its share from the others before it answers for it. Nothing is deleted: an operator may
  * want it (docs/operate/recovery.md).
  */
-import { existsSync, readFileSync, rmSync, statSync, truncateSync } from 'node:fs';
+import { readFileSync, rmSync, statSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { hasCode } from '../../proto/error.ts';
 import { KiB } from '../../proto/units.ts';
+import { isPresent } from '../base/absent.ts';
 import { writeFileAtomic } from '../base/atomic-file.ts';
 import { movePath } from '../base/durable-path.ts';
 import type { Runtime } from '../runtime/ports.ts';
@@ -61,9 +62,9 @@ const checkRows = async (
     return undefined;
   }
   const isDue = file.size <= smallStoreBytesMax || (uncleanEnds > 0 && uncleanEnds % 2 === 0);
-  if (!isDue && !existsSync(mark)) return undefined;
+  if (!isDue && !isPresent(mark)) return undefined;
   let fault = await storeFault(rows);
-  if (fault === sumFault && existsSync(accepted)) {
+  if (fault === sumFault && isPresent(accepted)) {
     runtime.log.warn('using the metadata store although it fails its checksum, as the operator has asked');
     await dropSum(rows);
     fault = undefined;

@@ -45,6 +45,7 @@ import { openDataPlane } from './data-plane.ts';
 import { openVolumeDisks } from './disks.ts';
 import { type Frontends, openFrontends } from './frontend.ts';
 import { portsOf } from './host-config.ts';
+import { watchLostFiles } from './lost-files.ts';
 import { profiles } from './profiles.ts';
 import { openS3Door } from './s3-door.ts';
 import { openHostSite } from './site.ts';
@@ -194,6 +195,7 @@ export const openServices = async (core: Core): Promise<Services> => {
   closing('load balancers', balancers.stop);
   const fabric = await openDataPlane(core, balancers.topology);
   const statistics = openClusterStatistics({
+    runtime,
     rpc,
     members,
     local: fabric?.balancerStatistics,
@@ -243,6 +245,12 @@ export const openServices = async (core: Core): Promise<Services> => {
   );
   closing('compute', () => compute.stop());
   core.addHealthCheck(compute.findings);
+  const lostFiles = watchLostFiles(
+    { runtime, files: machine.files, lostMachineFiles: compute.lostFiles },
+    directory,
+  );
+  closing('lost files', lostFiles.stop);
+  core.addHealthCheck(lostFiles.findings);
   core.serverDisks.promisedBytes = compute.promisedBytes;
   const rewind = openRewind({
     ...{ runtime, tables, members, formats, disks, journal, http, domainOf: identity.domainOf },

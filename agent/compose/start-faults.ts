@@ -3,6 +3,7 @@ import { existsSync, statSync } from 'node:fs';
 import { constants, networkInterfaces } from 'node:os';
 import { dirname, join } from 'node:path';
 import { ShoalError } from '../../proto/error.ts';
+import { isPresent } from '../base/absent.ts';
 import { isDiskFull } from '../base/disk-full.ts';
 import { configFileOf, type HostConfig, portsOf } from './host-config.ts';
 import { bindError, busyPorts } from './own-address.ts';
@@ -36,7 +37,7 @@ const listenFault = async (directory: string, config: HostConfig): Promise<strin
 export const checkStart = async (directory: string, config: HostConfig): Promise<void> => {
   const key = join(directory, 'key');
   // A new key would make this another host, which the cluster does not know.
-  if (!existsSync(key))
+  if (!isPresent(key))
     throw new ShoalError(
       'DAMAGED',
       `Cannot read ${key}: there is no such file. Put it back, or remove this host from the cluster, empty ${directory} and join again`,

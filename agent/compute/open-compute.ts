@@ -9,6 +9,7 @@ import type { Fabric } from '../fabric/port.ts';
 import type { Sagas } from '../flow/port.ts';
 import type { Authenticate, Http } from '../http/port.ts';
 import { driverNameOf } from '../hypervisor/kinds.ts';
+import type { LostFile } from '../hypervisor/port.ts';
 import type { RegistrySettings } from '../hypervisor/registry.ts';
 import type { Images } from '../image/port.ts';
 import type { Journal } from '../journal/port.ts';
@@ -20,6 +21,7 @@ import type { UserFirewall } from '../network/user-firewall.ts';
 import type { Bulk, Rpc } from '../peer/port.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import type { Reconciler } from '../runtime/reconciler.ts';
+import { reportUnexpected } from '../runtime/unexpected.ts';
 import type { KeyValue } from '../store/key-value.ts';
 import type { DeclaredTables, LedKeys, Tables } from '../table/port.ts';
 import { walkRows } from '../table/rows/walk-rows.ts';
@@ -246,6 +248,15 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
       cpus.start();
       host.start();
       rebalancer.start();
+    },
+    async lostFiles() {
+      if ('refusal' in hypervisor) return [];
+      // Health names a damaged machine already, and it must not hide the others.
+      const unknown = reportUnexpected(runtime, 'look for the files of a machine', 'DAMAGED', 'NOT_FOUND');
+      const lost: LostFile[] = [];
+      for (const id of await hypervisor.list())
+        lost.push(...((await hypervisor.lostFiles(id).catch(unknown)) ?? []));
+      return lost;
     },
     findings: () => [
       ...problems.map((text) => hostFinding('HYPERVISOR_UNUSABLE', text)),

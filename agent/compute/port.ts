@@ -7,6 +7,7 @@ import type { CheckResult } from '../../proto/finding.ts';
 import type { HostId } from '../../proto/ids.ts';
 import type { ProjectResources } from '../flow/project-resources.ts';
 import type { RestoreDraft } from '../flow/restore-draft.ts';
+import type { LostFile } from '../hypervisor/port.ts';
 import type { Zones } from '../membership/availability-zones.ts';
 import type { ReadOptions } from '../table/port.ts';
 import type { Caller } from '../volume/port.ts';
@@ -63,6 +64,8 @@ export interface Compute extends Pick<DiskSpace, 'promisedBytes'>, Pick<Host, 'h
   zones(): Promise<Zones>;
   /** For `shoal health`. */
   findings(): CheckResult[];
+  /** Of this host's running machines. */
+  lostFiles(): Promise<LostFile[]>;
   /** The servers of any host, dead ones included. Throws QUORUM_MISSED. */
   serversOn(
     hostId: string,

@@ -1,5 +1,6 @@
 /** The calls on disks and snapshots that work from any host. */
 import { ShoalError } from '../../proto/error.ts';
+import { reportUnexpected } from '../runtime/unexpected.ts';
 import { applyChange, lengthOf } from './apply-change.ts';
 import { checkId, checkSize, createDisk } from './create-disk.ts';
 import { callWaitMs, snapshotsMax } from './limits.ts';
@@ -216,7 +217,8 @@ export const openCatalog = (parts: Parts, poke: (diskId: string) => void): DiskC
     async detach(id, writerId) {
       const record = await evict(parts, id, (holder) => holder.id === writerId);
       // If this fails, the next writer or the janitor does it.
-      if (record && !record.holder) await recoverLog(parts, record).catch(() => {});
+      if (record && !record.holder)
+        await recoverLog(parts, record).catch(reportUnexpected(runtime, 'recover the log of a disk'));
       poke(id);
     },
   };

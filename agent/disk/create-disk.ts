@@ -8,6 +8,7 @@ import { toHex } from '../base/bytes.ts';
 import { mapLimit } from '../base/map-limit.ts';
 import { loanPart } from '../chunk/gc/loan.ts';
 import type { Content } from '../chunk/port.ts';
+import { reportUnexpected } from '../runtime/unexpected.ts';
 import { chunksOfImage, manifestCodec, withOneFormPerId } from './image/base-images.ts';
 import { diskBytesMax, pinsMax, referencesInFlightMax } from './limits.ts';
 import { writePacks } from './pack/pack-writer.ts';
@@ -168,7 +169,7 @@ export const buildDisk = async ({ records, runtime }: Parts, wanted: NewDisk, fi
   } catch (error) {
     await records
       .change(id, (record) => nextVersion(requireVersion(begun, record), { state: 'deleted' }))
-      .catch(() => {});
+      .catch(reportUnexpected(runtime, 'delete a disk whose creation has failed', 'NOT_FOUND', 'CONFLICT'));
     throw error;
   }
 };

@@ -11,6 +11,7 @@ import { checker } from '../peer/check.ts';
 import type { Rpc } from '../peer/port.ts';
 import { type PathWatch, startPathWatch } from '../runtime/path-watch.ts';
 import type { Runtime } from '../runtime/ports.ts';
+import { reportUnexpected } from '../runtime/unexpected.ts';
 import type { FabricSight } from './fabric-parts.ts';
 import type { NetworkSystem } from './network-system.ts';
 import { switchNamespace } from './plan/namespace-plan.ts';
@@ -57,7 +58,7 @@ export const startLanProbes = ({ runtime, rpc, system, sight }: LanProbeParts): 
     const { networkId, physicalNetwork, addresses } = checkQuestion(body);
     const others = addresses.filter((address) => !sight().interfaces.ownAddresses.includes(address));
     const asking = askFromHost(physicalNetwork, others) ?? askFromEdge(networkId, others);
-    return (await asking?.catch(() => undefined)) ?? null;
+    return (await asking?.catch(reportUnexpected(runtime, 'probe a physical network'))) ?? null;
   });
 
   const probeFrames = async (networkId: string, signal: AbortSignal): Promise<CheckResult | undefined> => {

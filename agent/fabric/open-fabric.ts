@@ -46,7 +46,7 @@ export const openFabric = async (
   const { runtime, source, members } = parts;
   const { self } = members;
   const kernel = system.openKernel(settings.directory);
-  const { state, save, distrust } = await openState(runtime.log, settings.directory, system.files);
+  const { state, save, distrust, isLost } = await openState(runtime.log, settings.directory, system.files);
   if (!(await kernel.isBuilt())) forgetBalancers(state, self);
   const encryption = openHostEncryption(state, members, settings);
   const follower = openFollower(
@@ -199,7 +199,7 @@ export const openFabric = async (
   const audit = coalesce<void, string[]>(async () => {
     interfaces = await readInterfaces();
     const drifted = await kernel.audit();
-    if (drifted.length === 0) return drifted;
+    if (drifted.length === 0 && !(await isLost())) return drifted;
     runtime.log.info('Repairing the data plane', { namespaces: drifted });
     await apply();
     return drifted;

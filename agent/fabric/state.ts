@@ -66,12 +66,13 @@ export const openState = async (
   log: Log,
   directory: string,
   files: Pick<Files, 'read' | 'write'> = systemFiles,
-): Promise<{ readonly state: FabricState; save(): Promise<void>; distrust(): void }> => {
+): Promise<{ readonly state: FabricState; save(): Promise<void>; distrust(): void; isLost(): Promise<boolean> }> => {
   const file = join(directory, 'network.json');
   let state = emptyState();
-  let isDamaged = false;
+  let [isDamaged, isStored] = [false, false];
   try {
     const stored = await files.read(file);
+    isStored = stored !== undefined;
     if (stored) state = { ...state, ...(decodeCheckedJson(stored) as Partial<FabricState>) };
   } catch (error) {
     isDamaged = hasCode(error, 'DAMAGED');
@@ -89,8 +90,15 @@ export const openState = async (
     },
     async save() {
       const text = encodeCheckedJson(state);
-      if (text !== saved) await files.write(file, text, { mode: 0o600 });
-      saved = text;
+      if (text === saved) return;
+      await files.write(file, text, { mode: 0o600 });
+      [saved, isStored] = [text, true];
+    },
+    /** If so, the next `save` writes the file again. */
+    async isLost() {
+      if (!isStored || (await files.read(file))) return false;
+      saved = undefined;
+      return true;
     },
   };
 };

@@ -11,6 +11,7 @@ import { dutyFailuresMax } from '../membership/limits.ts';
 import type { Members } from '../membership/port.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import { type Reconciler, startReconciler } from '../runtime/reconciler.ts';
+import { reportUnexpected } from '../runtime/unexpected.ts';
 import type { Collection } from '../table/transaction/collection.ts';
 import { shardOf } from '../table/transaction/keys.ts';
 import { ownShards } from '../table/transaction/own-shards.ts';
@@ -111,7 +112,12 @@ export const openJobRunner = <Job extends JobRecord>(
       return true;
     };
     const reconcile = async (): Promise<void> => {
-      if (!(await store.transact(id, renew).catch(() => true))) ended.abort();
+      if (
+        (await store
+          .transact(id, renew)
+          .catch(reportUnexpected(runtime, 'renew the lease of a job', 'DISK_FULL'))) === false
+      )
+        ended.abort();
     };
     return startReconciler({ runtime, reconcile }, { name: `${name} job`, periodMs, firstAfterMs: periodMs });
   };

@@ -5,16 +5,13 @@
  */
 import { open, stat, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
+import { unlessAbsent } from '../base/absent.ts';
 import { writeFileAtomic } from '../base/atomic-file.ts';
 import { concatBytes } from '../base/bytes.ts';
 import { consoleBytesMax } from './limits.ts';
 import { machineFiles } from './machine-folder.ts';
 
-const sizeOf = (path: string): Promise<number> =>
-  stat(path).then(
-    ({ size }) => size,
-    () => 0,
-  );
+const sizeOf = async (path: string): Promise<number> => (await stat(path).catch(unlessAbsent))?.size ?? 0;
 
 const readTail = async (path: string, bytesMax: number): Promise<Uint8Array> => {
   const size = await sizeOf(path);

@@ -66,6 +66,7 @@ export const combineDrivers = async (drivers: Drivers, guard: Guard): Promise<Hy
     checkPrograms: async () => drivers.get('qemu')?.checkPrograms?.(),
     tryStart: async () => drivers.get('qemu')?.tryStart?.(),
     sshPort: async (id) => ownerOf(id).sshPort?.(id),
+    lostFiles: async (id) => (await ownerOf(id).lostFiles?.(id)) ?? [],
     readFirmware: async (id, store) => ownerOf(id).readFirmware?.(id, store),
     writeFirmware: async (id, store, bytes) => ownerOf(id).writeFirmware?.(id, store, bytes),
     onFirmwareChange: (listener) => drivers.get('qemu')?.onFirmwareChange?.(listener) ?? (() => undefined),

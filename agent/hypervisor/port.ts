@@ -239,6 +239,18 @@ interface MachineSuspension {
   restore(id: string, signal: AbortSignal): Promise<void>;
 }
 
+export interface LostFile {
+  readonly id: string;
+  readonly path: string;
+  /** Any other file comes back with the machine's next start. */
+  readonly isDisk: boolean;
+}
+
+interface MachineFolders {
+  /** What was deleted from the folder of a running machine. Empty while the machine is being changed. */
+  lostFiles(id: string): Promise<LostFile[]>;
+}
+
 /** Both throw unless the machine has a process. */
 interface MachineDiagnostics {
   diagnose(id: string): Promise<Diagnostics>;
@@ -307,6 +319,7 @@ export interface OptionalParts
     MachineGuestAgent,
     MachineSuspension,
     MachineDiagnostics,
+    MachineFolders,
     MachineMigration,
     MachineAccess {}
 

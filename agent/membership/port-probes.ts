@@ -17,6 +17,7 @@ import type { BulkFault } from '../peer/bulk/port-probe.ts';
 import type { Rpc } from '../peer/port.ts';
 import { type PathWatch, startPathWatch } from '../runtime/path-watch.ts';
 import type { Runtime } from '../runtime/ports.ts';
+import { reportUnexpected } from '../runtime/unexpected.ts';
 import { clockMethod } from './clock/poll.ts';
 import { openLossProbe } from './loss-probe.ts';
 import type { Members } from './port.ts';
@@ -109,7 +110,9 @@ export const startPortProbes = (parts: PortProbeParts): PortProbes => {
     if (!witness) return undefined;
     const isHeard = async (): Promise<boolean> => {
       const asking = rpc.request(witness, witnessMethod, host, { timeoutMs: controlMs, signal });
-      const isAnswered = (await asking.catch(() => false)) === true;
+      const isAnswered =
+        (await asking.catch(reportUnexpected(runtime, 'ask a witness to ping a host', 'NOT_IMPLEMENTED'))) ===
+        true;
       helpful = isAnswered ? witness : undefined;
       return isAnswered;
     };

@@ -12,6 +12,7 @@ import { describeMachine, type Server } from '../compute/port.ts';
 import type { DiskCatalog } from '../disk/port.ts';
 import type { Api } from '../http/frame.ts';
 import { requireRoom } from '../membership/storage-room.ts';
+import { reportUnexpected } from '../runtime/unexpected.ts';
 import { blocksOf } from '../volume/image/blocks.ts';
 import type { Context } from './context.ts';
 import { captureKeepMs, exportBeatMs, exportKeepMs, exportsPerServerMax } from './limits.ts';
@@ -86,7 +87,9 @@ async function* answerOf(parts: Parts, server: Server, signal: AbortSignal): Asy
       framesOf(parts, server, capture, signal),
     );
   } finally {
-    await parts.captures.release(capture).catch(() => {});
+    await parts.captures
+      .release(capture)
+      .catch(reportUnexpected(parts.runtime, 'release the capture of an export'));
   }
 }
 

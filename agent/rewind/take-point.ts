@@ -3,6 +3,7 @@
 import { ShoalError } from '../../proto/error.ts';
 import { toHex } from '../base/bytes.ts';
 import { latestMs } from '../runtime/deletion.ts';
+import { reportUnexpected } from '../runtime/unexpected.ts';
 import type { Context } from './context.ts';
 import { takeMs } from './limits.ts';
 import { changeTimeline, keyOf, type Point, type Timeline, withPoints } from './records.ts';
@@ -74,7 +75,7 @@ export const takePoint = async (context: Context, found: Found, wanted: NewPoint
     .cut(snapshotId)
     .then((cut) => records.saved.put(keyOf(subject), snapshotId, cut.saved).then(() => cut))
     .catch(async (error: unknown) => {
-      await giveUp().catch(() => undefined);
+      await giveUp().catch(reportUnexpected(runtime, 'delete a restore point that has failed'));
       throw error;
     });
 

@@ -7,6 +7,7 @@ import type { Layout } from '../../proto/message/layout.ts';
 import { deadline } from '../base/deadline.ts';
 import type { Log } from '../runtime/ports.ts';
 import { type RetryRuntime, retry } from '../runtime/retry.ts';
+import { reportUnexpected } from '../runtime/unexpected.ts';
 import { forceRetryMs, forceVoteMs } from './limits.ts';
 
 /** Resolves with what was agreed, which may be another's; undefined: too few vote, or another version came first. */
@@ -33,5 +34,5 @@ export const voteOnForce = async (
         log.debug('what is forced is not agreed yet', { error: asShoalError(error).message }),
     },
     () => (world.newest() === previous ? world.agree(previous, next, signal) : undefined),
-  ).catch(() => undefined);
+  ).catch(reportUnexpected({ log }, 'agree on a forced layout'));
 };

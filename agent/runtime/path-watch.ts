@@ -10,6 +10,7 @@ import type { CheckResult } from '../../proto/finding.ts';
 import { secondMs } from '../../proto/units.ts';
 import type { Runtime } from './ports.ts';
 import { startReconciler } from './reconciler.ts';
+import { reportUnexpected } from './unexpected.ts';
 
 /** Longer than a restart, or than a connection needs to find that it is dead. */
 const sustainedMs = 15 * secondMs;
@@ -71,7 +72,7 @@ export const startPathWatch = <Target extends string>(
     const next = urgent ?? targets[turn++ % targets.length];
     urgent = undefined;
     const probe = async (target: Target): Promise<void> =>
-      note(target, await path.probe(target, signal).catch(() => undefined));
+      note(target, await path.probe(target, signal).catch(reportUnexpected(runtime, `probe the ${name}`)));
     if (next !== undefined) await Promise.all([...new Set([...suspects.keys(), next])].map(probe));
     return suspects.size > 0 ? suspectPeriodMs : periodMs;
   };

@@ -1,4 +1,5 @@
 /** Compaction frees blocks as it goes, but only those that it knows to be unused. */
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import test from 'ava';
 import { openChunkIndex } from '../../agent/chunk/container/chunk-index.ts';
 import { batchBytesMax, batchRecordsMax, blockBytes, indexPageKeys } from '../../agent/chunk/limits.ts';
@@ -50,4 +51,23 @@ test('compaction: after an interruption, the chunks that have not moved are foun
   const rebuilt = await disk.open({ store: memoryKeyValue() });
   await rebuilt.indexed();
   await holds(t, rebuilt, ids);
+});
+
+test('a container that is deleted under the agent is noticed, and indexed again if it is put back', async (t) => {
+  await using disk = await chunkFolder();
+  const files = await disk.open();
+  const ids = await putSome(files, 3, 20 * KiB);
+  const { path } = files.locate(ids[0]);
+  const reported = new Set();
+  files.onDamage((id) => reported.add(id));
+  await tidyAll(files);
+  t.is(reported.size, 0);
+
+  const bytes = readFileSync(path);
+  rmSync(path);
+  await tidyAll(files);
+  t.deepEqual([[...reported].sort(), files.locate(ids[0])], [ids.toSorted(), undefined]);
+  writeFileSync(path, bytes);
+  await tidyAll(files);
+  await holds(t, await disk.open(), ids);
 });

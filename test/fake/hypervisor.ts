@@ -224,6 +224,7 @@ export const fakeHypervisor = (
       const { machine } = defined(id);
       if (machine.isSuspended) Object.assign(machine, { power: 'paused', isSuspended: false });
     },
+    lostFiles: async () => [],
     async diagnose(id) {
       if (defined(id).machine.power === 'stopped')
         throw new ShoalError('CONFLICT', `Machine ${id} is not running`);

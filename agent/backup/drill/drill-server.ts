@@ -12,6 +12,7 @@ import { copiedItem } from '../../../proto/restore-result.ts';
 import { dayMs, KiB, MiB, secondMs } from '../../../proto/units.ts';
 import { describeDevices, drillCheckOf, type Server } from '../../compute/port.ts';
 import { hideHostPaths } from '../../http/host-paths.ts';
+import { reportUnexpected } from '../../runtime/unexpected.ts';
 import { drillTimeoutMsDefault, type Target } from '../port.ts';
 import { pollMs } from '../restore/running/limits.ts';
 import { cancel, itemKey, type Restore, restores } from '../restore/running/records.ts';
@@ -98,21 +99,40 @@ export const drillServer = async (
 
   const keepScreenshot = async (copyId: string): Promise<boolean> => {
     const copy = await servers.find(copyId, projectId);
-    const png = copy && (await parts.guests.screenshot(copy).catch(() => undefined));
+    const png =
+      copy &&
+      (await parts.guests
+        .screenshot(copy)
+        .catch(
+          reportUnexpected(
+            runtime,
+            'take a screenshot in a drill',
+            'CONFLICT',
+            'BAD_REQUEST',
+            'NOT_IMPLEMENTED',
+          ),
+        ));
     if (png) await parts.screens.put(serverId, targetId, { png });
     return png !== undefined;
   };
 
   const readConsole = async (copyId: string): Promise<Pick<Result, 'consoleLog'>> => {
     const copy = await servers.find(copyId, projectId);
-    const log = copy && (await parts.guests.consoleLog(copy).catch(() => undefined));
+    const log =
+      copy &&
+      (await parts.guests
+        .consoleLog(copy)
+        .catch(reportUnexpected(runtime, 'read a console in a drill', 'CONFLICT', 'NOT_IMPLEMENTED')));
     return log ? { consoleLog: Buffer.from(log.subarray(-consoleBytesMax)).toString() } : {};
   };
 
   /** An answer to ARP does not prove a boot, but a copy that gives none has not come as far as its original. */
   const isOnlyOriginalOnNetwork = async (server: Server, copyId: string): Promise<boolean> => {
     const answers = (guest: Server | undefined): Promise<boolean | undefined> | undefined =>
-      guest && parts.guests.answers(guest, 'arp').catch(() => undefined);
+      guest &&
+      parts.guests
+        .answers(guest, 'arp')
+        .catch(reportUnexpected(runtime, 'ask for a sign of life in a drill', 'NOT_IMPLEMENTED'));
     const [original, copy] = await Promise.all([servers.find(server.id), servers.find(copyId, projectId)]);
     return (await answers(copy)) === false && (await answers(original)) === true;
   };

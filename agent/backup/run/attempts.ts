@@ -2,6 +2,7 @@
 import { ShoalError } from '../../../proto/error.ts';
 import type { Perform } from '../../flow/job-runner.ts';
 import { startReconciler } from '../../runtime/reconciler.ts';
+import { reportUnexpected } from '../../runtime/unexpected.ts';
 import type { Reader, Transaction } from '../../table/transaction/port.ts';
 import { progressEveryMs } from './limits.ts';
 import type { TaskParts } from './parts.ts';
@@ -64,7 +65,8 @@ export const performAttempts =
         if (now?.current) states.save(tx, { ...now, current: { ...now.current, ...changes } });
       };
     } catch (error) {
-      if (sentBytes() > reported.bytes) await report().catch(() => {});
+      if (sentBytes() > reported.bytes)
+        await report().catch(reportUnexpected(parts.runtime, 'record the progress of a backup'));
       throw error;
     } finally {
       await reporter.stop();

@@ -5,6 +5,8 @@ import { secondMs } from '../../../proto/units.ts';
 import type { HeldGuests } from '../../compute/port.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Rpc } from '../../peer/port.ts';
+import type { Runtime } from '../../runtime/ports.ts';
+import { reportUnexpected } from '../../runtime/unexpected.ts';
 import type { Site } from './open-site.ts';
 import type { Departure } from './records.ts';
 import { conductOf } from './state-table.ts';
@@ -33,6 +35,7 @@ export interface Reports {
 }
 
 interface ReportParts {
+  readonly runtime: Runtime;
   readonly rpc: Pick<Rpc, 'request' | 'handle'>;
   readonly members: Members;
   readonly site: Site;
@@ -43,7 +46,15 @@ interface ReportParts {
 
 const holdsGuests = (departure: Departure | undefined): boolean => conductOf(departure).guests !== 'run';
 
-export const openReports = ({ rpc, members, site, guests, writers, isConfirmed }: ReportParts): Reports => {
+export const openReports = ({
+  runtime,
+  rpc,
+  members,
+  site,
+  guests,
+  writers,
+  isConfirmed,
+}: ReportParts): Reports => {
   let stopping: PowerState['running'] = null;
   let wasHeld = false;
 
@@ -64,7 +75,7 @@ export const openReports = ({ rpc, members, site, guests, writers, isConfirmed }
     members.isReachable(hostId)
       ? (
           rpc.request(hostId, reportMethod, phase ?? null, { timeoutMs: askTimeoutMs }) as Promise<Report>
-        ).catch(() => undefined)
+        ).catch(reportUnexpected(runtime, 'ask a host about the hand-over', 'NOT_IMPLEMENTED'))
       : undefined;
   const askOthers = (phase?: Departure['phase']): Promise<(Report | undefined)[]> =>
     Promise.all(members.list().flatMap(({ hostId }) => (hostId === members.self ? [] : ask(hostId, phase))));
@@ -91,7 +102,8 @@ export const openReports = ({ rpc, members, site, guests, writers, isConfirmed }
       const departure = site.current();
       const { changes, text } = conductOf(departure);
       // One that is left shows in the report, and must not keep the guests on.
-      if (changes === 'none') writers.end(`this site ${text}`).catch(() => {});
+      if (changes === 'none')
+        writers.end(`this site ${text}`).catch(reportUnexpected(runtime, 'end the writers of this site'));
       if (departure && holdsGuests(departure)) {
         wasHeld = true;
         if (await guests.areOff()) return;

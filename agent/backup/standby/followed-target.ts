@@ -3,6 +3,7 @@ import { ShoalError } from '../../../proto/error.ts';
 import { newestFormat } from '../../../proto/format.ts';
 import { boundedMap } from '../../base/bounded-map.ts';
 import type { Runtime } from '../../runtime/ports.ts';
+import { reportUnexpected } from '../../runtime/unexpected.ts';
 import { checkMarker } from '../archive/marker.ts';
 import { noticesIn } from '../archive/notices.ts';
 import { archiveIn } from '../archive/open-archive.ts';
@@ -107,7 +108,9 @@ export const openFollowedTarget = (
       } catch (error) {
         for (const other of (await targets.list()).map(accessOf)) {
           if (other.key !== known.key || isSamePlace(other, known)) continue;
-          const found = await lookAt(other, state, signal).catch(() => undefined);
+          const found = await lookAt(other, state, signal).catch(
+            reportUnexpected(runtime, 'look for the followed backups at another target', 'NOT_FOUND'),
+          );
           if (found && holdsFollowed(found.contents, state)) return { ...found, newAccess: other };
         }
         throw error;

@@ -8,6 +8,7 @@
 import type { ChunkId } from '../../../proto/ids.ts';
 import type { DiskClass } from '../../../proto/policy.ts';
 import type { Log } from '../../runtime/ports.ts';
+import { reportUnexpected } from '../../runtime/unexpected.ts';
 import type { ChunkFiles, EnterDirectory } from '../local/port.ts';
 import type { Pace } from '../pacing/pace.ts';
 import { type DirectoryClasses, otherClass } from './directories.ts';
@@ -44,7 +45,8 @@ export const placer = ({
   /** Undefined where that cannot be told. */
   wanted(id: ChunkId): Promise<DiskClass | undefined>;
 }): Placer => {
-  const ask = (id: ChunkId): Promise<DiskClass | undefined> => wanted(id).catch(() => undefined);
+  const ask = (id: ChunkId): Promise<DiskClass | undefined> =>
+    wanted(id).catch(reportUnexpected({ log }, 'find the class of a chunk'));
 
   /** The class that the chunk could move to now. */
   const destination = (id: ChunkId): DiskClass | undefined => {

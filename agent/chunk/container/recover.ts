@@ -46,7 +46,11 @@ export const reindex = async (
 ): Promise<void> => {
   const { index, copies, shelf } = parts;
   const isGood = async (name: ChunkId, copy: Copy | undefined): Promise<boolean> => {
-    const bytes = copy && (await copies.read(name, copy).catch(() => undefined));
+    const bytes =
+      copy &&
+      (await copies
+        .read(name, copy)
+        .catch((thrown: unknown) => (hasCode(thrown, 'DAMAGED') ? undefined : Promise.reject(thrown))));
     return bytes !== undefined && shelf.isWhole(name, bytes);
   };
   await Promise.all(

@@ -5,6 +5,7 @@ import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { trim } from 'fs-native-extensions';
 import { ShoalError } from '../../../proto/error.ts';
+import { isPresent } from '../../base/absent.ts';
 import { copyBytes } from '../../base/bytes.ts';
 import { pageAligned } from '../../base/native/aligned.ts';
 import { blockBytes, directBytesMin, roundToBlocks } from '../limits.ts';
@@ -20,7 +21,7 @@ const namePattern = /^[0-9a-f]{12}$/;
 const zeros = new Uint8Array(blockBytes);
 
 export interface ContainerFiles {
-  list(): Promise<string[]>;
+  list(options?: { readonly syncs?: boolean }): Promise<string[]>;
   pathOf(container: string): string;
   /** Writes each piece from the next block boundary, durably. Offset 0 creates the file. Throws DISK_FULL, and NOT_FOUND if it was deleted. */
   append(container: string, at: number, pieces: readonly Uint8Array[]): Promise<void>;
@@ -151,11 +152,11 @@ export const openContainerFiles = (disk: Disk, folder: string, fileSystem: FileS
 
   return {
     pathOf,
-    list: () =>
+    list: ({ syncs = true } = {}) =>
       queue.run(async () => {
-        if (!existsSync(folder)) return [];
+        if (!isPresent(folder)) return [];
         // A process that was killed may have created one without syncing its name.
-        await syncFolders();
+        if (syncs) await syncFolders();
         return (await readdir(folder)).filter((name) => namePattern.test(name));
       }),
     append: (container, at, pieces) =>

@@ -6,10 +6,11 @@
  * A name under `chunk/` therefore always has whole content. A crash leaves at most a file in `temp/`, which a start
  * removes, or a name whose folder was not synced, which a start syncs.
  */
-import { existsSync } from 'node:fs';
+
 import { mkdir, readdir, readFile, rmdir, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { ChunkId } from '../../../proto/ids.ts';
+import { isPresent } from '../../base/absent.ts';
 import { mapLimit } from '../../base/map-limit.ts';
 import { directoryCallsMax } from '../limits.ts';
 import type { BufferPool } from '../pacing/buffer-pool.ts';
@@ -77,8 +78,8 @@ export const openSingleFiles = async (disk: Disk, shelf: string): Promise<Single
   const sync = sharedSync((folder) => queue.run(() => syncNames(folder)));
   /** Of the folders whose own names are on disk. */
   const prefixes = new Set<string>();
-  if (existsSync(temp)) for (const name of await readdir(temp)) await unlink(join(temp, name));
-  if (existsSync(shelfFolder)) {
+  if (isPresent(temp)) for (const name of await readdir(temp)) await unlink(join(temp, name));
+  if (isPresent(shelfFolder)) {
     const found = (await readdir(shelfFolder)).filter((name) => prefixPattern.test(name));
     await mapLimit([...found.map(folderOf), shelfFolder, base, disk.path], directoryCallsMax, sync);
     for (const prefix of found) prefixes.add(prefix);

@@ -19,6 +19,7 @@ import type { ChunkId, HostId } from '../../../proto/ids.ts';
 import type { Members } from '../../membership/port.ts';
 import { agreedMs } from '../../runtime/deletion.ts';
 import type { Clock, Log } from '../../runtime/ports.ts';
+import { reportUnexpected } from '../../runtime/unexpected.ts';
 import { orphanCandidatesMax, urgentOrphansTimes } from '../limits.ts';
 import type { Throttle } from '../pacing/throttle.ts';
 import type { Claim, Judges } from '../port.ts';
@@ -82,7 +83,7 @@ export const orphans = (
     if (!members.isReachable(maker)) return false;
     return ask(maker, 'uploads', { users: [user] }, signal).then(
       ({ underWay }) => underWay[0] === false,
-      () => false,
+      (error: unknown) => reportUnexpected({ log }, 'ask a host for its uploads')(error) ?? false,
     );
   };
 

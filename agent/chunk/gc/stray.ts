@@ -7,6 +7,7 @@
 import type { ChunkId, HostId } from '../../../proto/ids.ts';
 import type { Ring } from '../../ring/port.ts';
 import type { Log } from '../../runtime/ports.ts';
+import { reportUnexpected } from '../../runtime/unexpected.ts';
 import { spanOf } from '../container/position.ts';
 import { idsPerMessageMax, strayVerifyMax } from '../limits.ts';
 import type { ChunkFiles } from '../local/chunk-files.ts';
@@ -41,7 +42,9 @@ export const dropStrays = async (
   const counts = { dropped: 0, kept: 0 };
   /** Those that an owner answered for with yes; what it lacks it is told. */
   const heldBy = async (host: HostId, ids: readonly ChunkId[], verified: boolean): Promise<ChunkId[]> => {
-    const answer = await ask(host, 'have', { ids: [...ids], verified }, signal).catch(() => undefined);
+    const answer = await ask(host, 'have', { ids: [...ids], verified }, signal).catch(
+      reportUnexpected({ log }, 'ask an owner for its chunks'),
+    );
     const absent = ids.filter((_, index) => !answer?.have[index]);
     if (answer && absent.length > 0) await tells.add(host, absent);
     return ids.filter((id) => !absent.includes(id));

@@ -18,6 +18,7 @@ import { auditIndex } from '../container/audit.ts';
 import { isSameLocation, openChunkIndex } from '../container/chunk-index.ts';
 import { type Copy, type Home, isSingle, openCopies } from '../container/copies.ts';
 import { inspectHome, verifyPacked } from '../container/inspect.ts';
+import { dropDeletedContainers } from '../container/lost-containers.ts';
 import { dropLostContainers } from '../container/recover.ts';
 import { startRecovery } from '../container/recovery.ts';
 import { compactableBytes, compactHome, moveSingles, type TidyParts } from '../container/tidy.ts';
@@ -273,6 +274,10 @@ export const openChunkFiles = async (
       const home = homeAt(path);
       if (!home || home.directory.isStalled || !formats.has('chunkContainers')) return false;
       await recovery.done();
+      for (const id of await dropDeletedContainers(parts, home)) {
+        recentlyGood.delete(id);
+        for (const listener of damageListeners) listener(id);
+      }
       await compactHome(parts, home, signal, pace, isUrgent);
       return moveSingles(parts, home, pace);
     },

@@ -17,6 +17,7 @@ import { mapLimit } from '../../base/map-limit.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Ring } from '../../ring/port.ts';
 import type { Clock, Log } from '../../runtime/ports.ts';
+import { reportUnexpected } from '../../runtime/unexpected.ts';
 import type { References } from '../gc/reference.ts';
 import { idsPerMessageMax, repairBatchMax, repairInFlightMax } from '../limits.ts';
 import type { ChunkFiles } from '../local/chunk-files.ts';
@@ -82,7 +83,9 @@ export const repair = (parts: RepairParts): Repair => {
 
   /** The bytes that it copied, if it is here. It is read and not looked up, so that a damaged copy counts as none. */
   const keepOwn = async (id: ChunkId, signal: AbortSignal): Promise<number | undefined> => {
-    const here = await files.read(id, buffers).catch(() => undefined);
+    const here = await files
+      .read(id, buffers)
+      .catch(reportUnexpected({ log }, 'read a chunk before its repair', 'DAMAGED'));
     if (!here) return undefined;
     try {
       if (await files.has(id)) return 0;
@@ -116,12 +119,21 @@ export const repair = (parts: RepairParts): Repair => {
       const copied = await keepOwn(id, signal);
       if (copied !== undefined) return copied;
       // References without a quorum must not cost a chunk its copies. If it is garbage, it is collected later.
-      if (!(await references.any(id).catch(() => true))) return 'unused';
+      if (
+        (await references.any(id).catch(reportUnexpected({ log }, 'read the references of a chunk'))) ===
+        false
+      )
+        return 'unused';
       if (dropped.has(id) && (await isUnfinishedStripe(id))) return 'unused';
       return await getChunk.restore(id, signal);
     } catch (thrown) {
       if (hasCode(thrown, 'DAMAGED')) {
-        if (!(await isUnfinishedStripe(id).catch(() => false))) return 'lost';
+        if (
+          !(await isUnfinishedStripe(id).catch(
+            reportUnexpected({ log }, 'tell whether a stripe is unfinished'),
+          ))
+        )
+          return 'lost';
         dropped.set(id, true);
         return 'unused';
       }
@@ -199,7 +211,13 @@ export const repair = (parts: RepairParts): Repair => {
 
 /** Asks all other owners that can be reached; who does not answer has none. */
 const copiesElsewhere = async (
-  { ring, members, ask, needed = () => 1 }: Pick<RepairParts, 'ring' | 'members' | 'ask' | 'needed'>,
+  {
+    log,
+    ring,
+    members,
+    ask,
+    needed = () => 1,
+  }: Pick<RepairParts, 'log' | 'ring' | 'members' | 'ask' | 'needed'>,
   ids: readonly ChunkId[],
   signal: AbortSignal,
 ): Promise<ReadonlyMap<ChunkId, Danger>> => {
@@ -214,7 +232,9 @@ const copiesElsewhere = async (
   const copies = new Map<ChunkId, number>(ids.map((id) => [id, 0]));
   await Promise.all(
     Array.from(byOwner, async ([host, asked]) => {
-      const answer = await ask(host, 'have', { ids: asked }, signal).catch(() => undefined);
+      const answer = await ask(host, 'have', { ids: asked }, signal).catch(
+        reportUnexpected({ log }, 'ask an owner for its chunks'),
+      );
       asked.forEach((id, index) => {
         if (answer?.have[index]) copies.set(id, (copies.get(id) ?? 0) + 1);
       });

@@ -5,6 +5,7 @@
  */
 import type { ChunkId, HostId } from '../../../proto/ids.ts';
 import type { Log } from '../../runtime/ports.ts';
+import { reportUnexpected } from '../../runtime/unexpected.ts';
 import { strayVerifyMax } from '../limits.ts';
 import type { ChunkFiles } from '../local/chunk-files.ts';
 import type { Ask } from '../replica/ask.ts';
@@ -43,7 +44,9 @@ export const dropSurplus = async (
   };
   const areGood = async (host: HostId, stripes: readonly ChunkId[]): Promise<Set<ChunkId>> => {
     const ids = [...new Set(stripes)];
-    const answer = await ask(host, 'have', { ids, verified: true }, signal).catch(() => undefined);
+    const answer = await ask(host, 'have', { ids, verified: true }, signal).catch(
+      reportUnexpected({ log }, 'ask a holder for its fragments'),
+    );
     const absent = answer ? ids.filter((_, at) => !answer.have[at]) : [];
     if (absent.length > 0) await tells.add(host, absent);
     return new Set(ids.filter((_, at) => answer?.have[at]));

@@ -13,6 +13,7 @@ import { checker } from '../../peer/check.ts';
 import type { Rpc } from '../../peer/port.ts';
 import { earliestMs } from '../../runtime/deletion.ts';
 import type { Runtime } from '../../runtime/ports.ts';
+import { reportUnexpected } from '../../runtime/unexpected.ts';
 import { emptyLedger, mergeLedgers } from './ledger.ts';
 import { exchangesParallelMax, exchangeTimeoutMs } from './limits.ts';
 
@@ -103,7 +104,7 @@ export const openLedgerReplica = async (
     ...{ current: () => held, merge, exchange, others },
     async exchangeWithAll() {
       const answers = await mapLimit(others(), exchangesParallelMax, (host) =>
-        exchange(host).catch(() => undefined),
+        exchange(host).catch(reportUnexpected(runtime, 'exchange alerts with a host', 'NOT_IMPLEMENTED')),
       );
       return answers.flatMap((answer) => answer?.sending ?? []);
     },

@@ -13,6 +13,7 @@ import type { Member, Members } from '../../membership/port.ts';
 import { checker } from '../../peer/check.ts';
 import type { Rpc } from '../../peer/port.ts';
 import { startReconciler } from '../../runtime/reconciler.ts';
+import { reportUnexpected } from '../../runtime/unexpected.ts';
 import type { Registers } from '../../table/port.ts';
 import type { FindLan, Lan, Passing } from './lan.ts';
 import * as limits from './limits.ts';
@@ -91,7 +92,9 @@ export const startAddressKeeper = (parts: KeeperParts): AddressKeeper => {
     return (await change(address, (lease) => (may(lease) ? own : lease)))?.stamp === own.stamp;
   };
   const release = (address: string): Promise<unknown> =>
-    change(address, (lease) => (lease?.holder === self ? undefined : lease)).catch(() => {});
+    change(address, (lease) => (lease?.holder === self ? undefined : lease)).catch(
+      reportUnexpected(runtime, 'release the API address'),
+    );
 
   const fail = (error: unknown): void => {
     failure = { text: String((error as Error).message.split('\n')[0]), retryAtMs: nowMs() + limits.retryMs };

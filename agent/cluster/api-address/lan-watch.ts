@@ -11,6 +11,7 @@ import { checker } from '../../peer/check.ts';
 import type { Rpc } from '../../peer/port.ts';
 import { type PathWatch, startPathWatch } from '../../runtime/path-watch.ts';
 import type { Runtime } from '../../runtime/ports.ts';
+import { reportUnexpected } from '../../runtime/unexpected.ts';
 import { nameList } from '../wording.ts';
 import type { FindLan, Lan } from './lan.ts';
 import * as limits from './limits.ts';
@@ -62,7 +63,9 @@ export const startLanWatch = (parts: LanWatchParts): LanWatch => {
     const lan = lanOf(address);
     if (!lan) return null;
     const asked = others.filter((other) => other !== lan.ownAddress && lan.contains(other));
-    const isAnswered = asked.length > 0 && (await lan.reaches(asked).catch(() => false));
+    const isAnswered =
+      asked.length > 0 &&
+      (await lan.reaches(asked).catch(reportUnexpected(runtime, 'probe the LAN'))) === true;
     return { ownAddress: lan.ownAddress, isAnswered, isUnheard: isUnheard() };
   });
 
@@ -73,7 +76,7 @@ export const startLanWatch = (parts: LanWatchParts): LanWatch => {
       rpc
         .request(host, method, { address, others }, { timeoutMs: limits.lanAnswerMs, signal })
         .then(checkAnswer)
-        .catch(() => undefined);
+        .catch(reportUnexpected(runtime, 'ask a host to probe the LAN', 'NOT_IMPLEMENTED'));
     const alive = members.list().filter(({ state }) => state === 'alive');
     alive.sort((a, b) => (a.hostId < b.hostId ? 1 : -1));
     const asking = [

@@ -8,6 +8,7 @@
  * packets of the rest on. Rejected: waiting for all of them first, which would hold up new clients for one long upload.
  */
 import type { Runtime } from '../../runtime/ports.ts';
+import { reportUnexpected } from '../../runtime/unexpected.ts';
 import type { Client, Lan, Passing } from './lan.ts';
 import { drainMs, handoverLifeMs, lifeMs, passedMax, quietMs } from './limits.ts';
 
@@ -57,7 +58,8 @@ export const beginTenure = async (
   let renewals = 0;
   let isSilent = false;
   const warn = (what: string) => (error: unknown) => log.warn(`cannot ${what}`, { address, error });
-  const clients = (): Promise<Client[]> => lan.clients().catch(() => []);
+  const clients = async (): Promise<Client[]> =>
+    (await lan.clients().catch(reportUnexpected({ log }, 'list the clients of the API address'))) ?? [];
   const announce = (): void => void lan.announce().catch(warn('announce the API address'));
 
   const raise = async (askedMs: number): Promise<void> => {

@@ -21,6 +21,7 @@ import type { Rpc } from '../../peer/port.ts';
 import type { Roster } from '../../peer/roster/roster.ts';
 import { earliestMs, noteDeleted } from '../../runtime/deletion.ts';
 import type { Runtime } from '../../runtime/ports.ts';
+import { reportUnexpected } from '../../runtime/unexpected.ts';
 import { within } from '../../runtime/within.ts';
 import type { Tables } from '../../table/port.ts';
 import { holdsAbandoned, keysFor, orOwn, type Rotation } from './rotation.ts';
@@ -173,7 +174,9 @@ export const openKeySync = (parts: KeySyncParts): KeySync => {
   const reportOf = async (host: HostId): Promise<KeysReport | undefined> => {
     if (host !== rpc.self && !members.isReachable(host)) return undefined;
     const asked = rpc.request(host, 'keys.sync', null, { timeoutMs: syncTimeoutMs });
-    return asked.then(checkReport).catch(() => undefined);
+    return asked
+      .then(checkReport)
+      .catch(reportUnexpected(runtime, 'ask a host for its keys', 'NOT_IMPLEMENTED'));
   };
 
   return {

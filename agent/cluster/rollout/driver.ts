@@ -9,6 +9,7 @@ import type { JobRules, Perform } from '../../flow/job-runner.ts';
 import type { Member } from '../../membership/port.ts';
 import type { Rpc } from '../../peer/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
+import { reportUnexpected } from '../../runtime/unexpected.ts';
 import { shardOf } from '../../table/transaction/keys.ts';
 import type { Store } from '../../table/transaction/port.ts';
 import { beginMaintenance, type MaintenanceParts, movesOf, whyUnwell } from '../host-maintenance.ts';
@@ -81,7 +82,9 @@ export const driveRollout =
       if (!members.isReachable(hostId)) return undefined;
       const answer = rpc.request(hostId, lookMethod, idleMark, { timeoutMs: askTimeoutMs, signal });
       // A host that is still starting answers null.
-      return ((await answer.catch(() => undefined)) ?? undefined) as Report | undefined;
+      return ((await answer.catch(
+        reportUnexpected(runtime, 'ask a host about the rollout', 'NOT_IMPLEMENTED'),
+      )) ?? undefined) as Report | undefined;
     };
 
     /** Begins or ends the maintenance that the step needs. */

@@ -1,12 +1,13 @@
 /** This machine in a rollout: how shoal is installed on it, and the folder in which `guard.sh` replaces it. */
 import { createHash } from 'node:crypto';
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { readFile, realpath, rm, statfs } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { ShoalError } from '../../../proto/error.ts';
 import { newestFormat } from '../../../proto/format.ts';
 import { bytes } from '../../../proto/size-text.ts';
 import { KiB } from '../../../proto/units.ts';
+import { isPresent } from '../../base/absent.ts';
 import { fillFileAtomic, writeFileAtomic } from '../../base/atomic-file.ts';
 import { makeFolder, removePath } from '../../base/durable-path.ts';
 import { reserveBytesDefault } from '../../chunk/limits.ts';
@@ -56,7 +57,7 @@ const folderIn = (directory: string): string => join(directory, 'upgrade');
 
 const lineOf = (directory: string, name: string): string | undefined => {
   const path = join(folderIn(directory), name);
-  return existsSync(path) ? readFileSync(path, 'utf8').trim() : undefined;
+  return isPresent(path) ? readFileSync(path, 'utf8').trim() : undefined;
 };
 
 /** The newest format level that this host may advertise: that of the release to which it can still return. */
@@ -179,7 +180,7 @@ export const openInstallation = (directory: string, signal: AbortSignal): Instal
       return { rolloutId, stage, why: lineOf(directory, 'why') };
     },
     async discard() {
-      if (!existsSync(folder)) return;
+      if (!isPresent(folder)) return;
       if (lineOf(directory, 'rollout')) await guard('retire');
       await removePath(join(folder, 'rollout'));
       await removePath(folder);

@@ -1,6 +1,6 @@
 /** Refuses the reboots, upgrades and stops after which a host would stay locked. */
 import { Type } from 'typebox';
-import { ShoalError } from '../../../proto/error.ts';
+import { isTransient, ShoalError } from '../../../proto/error.ts';
 import { parseMessage } from '../../../proto/message/chunk.ts';
 import { secondMs } from '../../../proto/units.ts';
 import type { Member } from '../../membership/port.ts';
@@ -37,7 +37,11 @@ export const guardColdStart = ({ rpc, members }: AskParts, unlock: Unlock): (() 
   const ask = async ({ hostId, name }: Member): Promise<string> => {
     const answer = await rpc
       .request(hostId, method, null, { timeoutMs: checkMsMax + secondMs })
-      .catch(() => []);
+      .catch((error: unknown) =>
+        isTransient(error, { also: ['NOT_IMPLEMENTED'] })
+          ? []
+          : [`its check has failed: ${(error as Error).message}`],
+      );
     const reasons = parseMessage('reasons', Reasons, answer);
     return reasons.length > 0 ? `\n  ${name}: ${lockedText(reasons)}` : '';
   };

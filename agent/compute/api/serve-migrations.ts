@@ -1,6 +1,6 @@
 /** Migration records: `os-migrations` lists all, and a server's own route its live migration while that runs. */
 
-import { ShoalError } from '../../../proto/error.ts';
+import { ShoalError, unlessMissing } from '../../../proto/error.ts';
 import { migrationFilters } from '../../../proto/rest/compute/queries.ts';
 import { hasParameter } from '../../../proto/rest/compute/versions.ts';
 import type { Call } from '../../http/frame.ts';
@@ -69,7 +69,7 @@ const flavorKey = (id: string): number | null => (/^\d{1,9}$/.test(id) ? Number(
 
 /** A deletion ends a move where it stands. */
 const serverBehind = async (context: Context, request: Call, id: string): Promise<Server | undefined> => {
-  const server = await context.servers.show(principalOf(request), id).catch(() => undefined);
+  const server = await context.servers.show(principalOf(request), id).catch(unlessMissing);
   if (server) return server;
   const deleted = await context.history.findDeleted(id);
   return deleted && { ...deleted, move: undefined };

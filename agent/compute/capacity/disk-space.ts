@@ -7,6 +7,7 @@ import { statfsSync } from 'node:fs';
 import { glob, lstat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { GiB, secondMs } from '../../../proto/units.ts';
+import { unlessAbsent } from '../../base/absent.ts';
 import { usableBytes } from '../../base/files.ts';
 import { type Pool, poolOf } from '../../base/mounts.ts';
 import type { Clock } from '../../runtime/ports.ts';
@@ -28,7 +29,7 @@ const blockBytes = 512;
 const measureMachines = async (directory: string): Promise<number> => {
   let blocks = 0;
   for await (const path of glob(['machines/**', 'machines-*/*/*'], { cwd: directory }))
-    blocks += (await lstat(join(directory, path)).catch(() => undefined))?.blocks ?? 0;
+    blocks += (await lstat(join(directory, path)).catch(unlessAbsent))?.blocks ?? 0;
   return blocks * blockBytes;
 };
 

@@ -22,7 +22,7 @@ export const requesterOf = async (
   server: Server,
   authToken: string,
 ): Promise<Requester> => ({
-  hadProject: (await parts.domainOf(server.projectId).catch(() => undefined)) !== undefined,
+  hadProject: (await parts.domainOf(server.projectId)) !== undefined,
   authToken,
   projectId: server.projectId,
   guest: guestOf(server),

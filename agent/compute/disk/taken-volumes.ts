@@ -4,6 +4,8 @@
  */
 
 import { ShoalError } from '../../../proto/error.ts';
+import type { Runtime } from '../../runtime/ports.ts';
+import { reportUnexpected } from '../../runtime/unexpected.ts';
 import { failRequest } from '../record/outcomes.ts';
 import type { Server, ServerDisk, VolumeDisk } from '../record/server.ts';
 import { volumesOf } from '../record/volume-disks.ts';
@@ -27,10 +29,17 @@ export const requireHeld = async (
 };
 
 /** A volume whose record cannot be read counts as held: nothing is ended on a guess. */
-export const takenVolumesOf = async ({ attachments }: Parts, server: Server): Promise<VolumeDisk[]> => {
+export const takenVolumesOf = async (
+  { runtime, attachments }: Parts & { readonly runtime: Runtime },
+  server: Server,
+): Promise<VolumeDisk[]> => {
   const disks = volumesOf(server);
-  const held = await Promise.all(disks.map((disk) => attachments.isHeld(server, disk).catch(() => true)));
-  return disks.filter((_, index) => !held[index]);
+  const held = await Promise.all(
+    disks.map((disk) =>
+      attachments.isHeld(server, disk).catch(reportUnexpected(runtime, 'read who holds a volume')),
+    ),
+  );
+  return disks.filter((_, index) => held[index] === false);
 };
 
 /** Its host then removes the volume like any that is detached. A root volume stays listed, and the server cannot start. */

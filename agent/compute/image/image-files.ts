@@ -7,10 +7,10 @@
  */
 
 import { createHash } from 'node:crypto';
-import { existsSync } from 'node:fs';
 import { type FileHandle, readdir, rm, stat, statfs, utimes } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ShoalError } from '../../../proto/error.ts';
+import { isPresent, unlessAbsent } from '../../base/absent.ts';
 import { fillFileAtomic } from '../../base/atomic-file.ts';
 import { makeFolder } from '../../base/durable-path.ts';
 import { serial } from '../../base/serial.ts';
@@ -107,7 +107,7 @@ export const openImageFiles = (
       const path = join(directory, `${data.sha512}.${diskFormat}`);
       const file = { path, format: diskFormat, virtualBytes: data.virtualBytes ?? data.bytes };
       const now = new Date(parts.runtime.clock.wallMs());
-      if (await stat(path).catch(() => undefined)) {
+      if (await stat(path).catch(unlessAbsent)) {
         await utimes(path, now, now);
         return file;
       }
@@ -124,14 +124,14 @@ export const openImageFiles = (
       await utimes(path, now, now);
       return file;
     },
-    has: existsSync,
+    has: isPresent,
     async prune(pathsInUse) {
       const nowMs = earliestMs(parts.runtime.clock);
-      for (const name of await readdir(directory).catch(() => [])) {
+      for (const name of (await readdir(directory).catch(unlessAbsent)) ?? []) {
         const path = join(directory, name);
         const target = name.endsWith('.tmp') ? path.split('.').slice(0, -2).join('.') : path;
         if (pathsInUse.has(path) || running.has(target)) continue;
-        const idleMs = nowMs - ((await stat(path).catch(() => undefined))?.mtimeMs ?? nowMs);
+        const idleMs = nowMs - ((await stat(path).catch(unlessAbsent))?.mtimeMs ?? nowMs);
         if (idleMs > imageIdleMs || name.endsWith('.tmp')) await rm(path, { force: true });
       }
     },

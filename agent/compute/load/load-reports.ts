@@ -8,6 +8,8 @@ import { hasOwnRoom } from '../../hypervisor/kinds.ts';
 import { withOverhead } from '../../hypervisor/overhead.ts';
 import type { Member, Members } from '../../membership/port.ts';
 import type { Rpc } from '../../peer/port.ts';
+import type { Runtime } from '../../runtime/ports.ts';
+import { reportUnexpected } from '../../runtime/unexpected.ts';
 import { computeRpc } from '../calls/rpc.ts';
 import type { Claim, Claims } from '../capacity/claims.ts';
 import type { ComputeVitals } from '../capacity/host-room.ts';
@@ -89,6 +91,7 @@ export const serveLoadReport = (parts: ReporterParts): void =>
   });
 
 export interface SurveyParts {
+  readonly runtime: Runtime;
   readonly rpc: Rpc;
   readonly members: Members;
   readonly fleet: FleetStore;
@@ -113,7 +116,7 @@ export const surveyLoad = async (parts: SurveyParts, known?: Server): Promise<Su
     asked.map(({ hostId }) =>
       computeRpc(parts.rpc)
         .request(hostId, 'compute.load', null, { timeoutMs: askTimeoutMs })
-        .catch(() => undefined),
+        .catch(reportUnexpected(parts.runtime, 'get the load of a host', 'NOT_IMPLEMENTED')),
     ),
   );
   // Only aggregates reserve hosts.

@@ -9,6 +9,7 @@ import { GiB, MiB, minuteMs, secondMs } from '../../../proto/units.ts';
 import { deadline } from '../../base/deadline.ts';
 import type { SelfCheck } from '../../membership/self-check.ts';
 import { retry } from '../../runtime/retry.ts';
+import { reportUnexpected } from '../../runtime/unexpected.ts';
 import { type RegisterParts, register } from '../capacity/register.ts';
 import { roomAfterMove } from '../capacity/server-room.ts';
 import { shutdownGraceOf } from '../hardware/image-hardware.ts';
@@ -136,7 +137,10 @@ export const openMoveSteps = (parts: MoveParts, machines: Machines, self: string
     await retrying(signal, () => source.checkSent(copying));
     const after = await retrying(signal, () => advanceOrThrow(copying, (current) => handOver(current, term)));
     // The guest is paused, so this does not wait for the next look.
-    if (after.wanted === 'running') await hypervisor.setPower(id, 'running').catch(() => undefined);
+    if (after.wanted === 'running')
+      await hypervisor
+        .setPower(id, 'running')
+        .catch(reportUnexpected(parts.runtime, 'resume a server that has arrived'));
   };
 
   const pullDisks = async (server: Server, signal: AbortSignal): Promise<void> => {

@@ -10,6 +10,7 @@ import type { Formats } from '../../membership/formats.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Rpc } from '../../peer/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
+import { reportUnexpected } from '../../runtime/unexpected.ts';
 import { computeRpc } from '../calls/rpc.ts';
 import { failsOver } from '../record/disks.ts';
 import { priorityOf } from '../record/priority.ts';
@@ -94,7 +95,9 @@ export const openStartOrder = (parts: StartParts): StartOrder => {
   const lookAt = (projectId: string): Promise<number> => {
     const known = looks.get(projectId);
     if (known) return known.pending;
-    const pending = pendingPriority(projectId).catch(() => Number.POSITIVE_INFINITY);
+    const pending = pendingPriority(projectId)
+      .catch(reportUnexpected(runtime, 'read the start order of a project'))
+      .then((priority) => priority ?? Number.POSITIVE_INFINITY);
     const look = { pending, untilMs: Number.POSITIVE_INFINITY };
     looks.set(projectId, look);
     return pending.finally(() => {

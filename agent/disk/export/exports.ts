@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { asShoalError, ShoalError } from '../../../proto/error.ts';
 import { toHex } from '../../base/bytes.ts';
 import { keyedSerial } from '../../base/serial.ts';
+import { reportUnexpected } from '../../runtime/unexpected.ts';
 import { within } from '../../runtime/within.ts';
 import { callWaitMs, logCallMs } from '../limits.ts';
 import type { EngineParts } from '../log/engine-parts.ts';
@@ -68,7 +69,10 @@ export const openExports = async (parts: EngineParts, world: ExportsWorld): Prom
     closing.add(each);
     sockets.get(each)?.close();
     const flushed = each.writer()?.flush();
-    if (flushed) await within(runtime, logCallMs, flushed, () => {}).catch(() => {});
+    if (flushed)
+      await within(runtime, logCallMs, flushed, () => {}).catch(
+        reportUnexpected(runtime, 'flush a disk before it is released', 'GONE'),
+      );
     await each.close(new ShoalError('ABORTED', why));
   };
   const forget = async (diskId: string): Promise<void> => {
@@ -204,7 +208,8 @@ export const openExports = async (parts: EngineParts, world: ExportsWorld): Prom
           : await evict(parts, diskId, (holder) => holder.exportId === exportId);
         await forget(diskId);
         // If this fails, the next writer or the janitor does it.
-        if (record && !record.holder) await recoverLog(parts, record).catch(() => {});
+        if (record && !record.holder)
+          await recoverLog(parts, record).catch(reportUnexpected(runtime, 'recover the log of a disk'));
         released(diskId);
       }),
     exports: () => [...exported.values()].map((each) => each.status()),

@@ -1,5 +1,6 @@
 /** A migration target's view of a disk that another host still writes. */
 import { ShoalError } from '../../../proto/error.ts';
+import { reportUnexpected } from '../../runtime/unexpected.ts';
 import { blocksOf } from '../blocks.ts';
 import { recordBlocksMax } from '../limits.ts';
 import { recoverLog } from '../log/recover.ts';
@@ -41,7 +42,8 @@ export const keepDrained = async (
   isFollowing: () => boolean,
 ): Promise<void> => {
   while (!signal.aborted && isFollowing()) {
-    const holder = (await records.get(diskId).catch(() => undefined))?.holder;
+    const holder = (await records.get(diskId).catch(reportUnexpected(runtime, 'read who holds a disk')))
+      ?.holder;
     if (holder) await calls.ask(holder.hostId, 'checkpoint', { diskId }).catch(() => {});
     await runtime.timers.sleep(drainEveryMs, signal).catch(() => {});
   }

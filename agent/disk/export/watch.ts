@@ -1,6 +1,7 @@
 /** The periodic work on a process's exports. They share its timers, so an idle disk never wakes the process. */
 import { openRota } from '../../base/rota.ts';
 import { type Reconciler, startReconciler } from '../../runtime/reconciler.ts';
+import { reportUnexpected } from '../../runtime/unexpected.ts';
 import { idleWritersPace } from '../limits.ts';
 import type { EngineParts } from '../log/engine-parts.ts';
 import { segmentName } from '../record.ts';
@@ -38,7 +39,7 @@ export const watchExports = (
       writer.log
         .refresh()
         .then(() => rota.rest(writer, state))
-        .catch(() => {})
+        .catch(reportUnexpected(runtime, 'check who holds a disk', 'GONE'))
         .finally(() => refreshing.delete(writer));
     }
   };

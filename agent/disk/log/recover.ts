@@ -4,6 +4,7 @@
  * succeed, and one of the sealed copies holds every flush that did.
  */
 import { hasCode, ShoalError } from '../../../proto/error.ts';
+import { reportUnexpected } from '../../runtime/unexpected.ts';
 import { checksumSeed } from '../cipher.ts';
 import { logCallMs, logMessageBytesMax, tornTailWaitMs, unreachableCallMs } from '../limits.ts';
 import type { MapEditor } from '../map/map-editor.ts';
@@ -44,14 +45,14 @@ interface Replayed {
 
 const sealsNeeded = ({ copies, quorum }: Segment): number => copies.length - quorum + 1;
 
-const seal = async ({ calls, hosts }: Parts, segment: Segment): Promise<Sealed> => {
+const seal = async ({ runtime, calls, hosts }: Parts, segment: Segment): Promise<Sealed> => {
   const copies: SealedCopy[] = [];
   const silent: Copy[] = [];
   const sealCopy = async (copy: Copy): Promise<void> => {
     const timeoutMs = hosts.isReachable(copy.hostId) ? logCallMs : unreachableCallMs;
     const answer = await calls
       .ask(copy.hostId, 'seal', { name: copy.name }, timeoutMs)
-      .catch(() => undefined);
+      .catch(reportUnexpected(runtime, 'seal a copy of a log', 'NOT_IMPLEMENTED'));
     const isLost = hosts.isRemoved(copy.hostId) || segment.givenUp?.includes(copy.hostId);
     if (!answer && !isLost) silent.push(copy);
     if (answer && answer.length !== null) copies.push({ ...copy, length: answer.length });

@@ -9,6 +9,7 @@
  */
 import { ShoalError } from '../../../proto/error.ts';
 import { toHex } from '../../base/bytes.ts';
+import { reportUnexpected } from '../../runtime/unexpected.ts';
 import { allEnded } from '../blocks.ts';
 import { checkId } from '../create-disk.ts';
 import { callWaitMs, holdsMax } from '../limits.ts';
@@ -146,7 +147,12 @@ export const takePoints = async (
     try {
       await take(cut);
     } catch (error) {
-      if (!(await keepOrDiscard(parts, refs, cut).catch(() => false))) throw error;
+      if (
+        !(await keepOrDiscard(parts, refs, cut).catch(
+          reportUnexpected(runtime, 'tell whether a restore point was taken'),
+        ))
+      )
+        throw error;
       if (!isCut) onCut?.();
     }
   };

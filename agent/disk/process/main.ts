@@ -12,12 +12,15 @@ import {
 } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
+import { type CheckResult, hostFinding } from '../../../proto/finding.ts';
 import { minuteMs, secondMs } from '../../../proto/units.ts';
 import { isPresent } from '../../base/absent.ts';
 import { onAssertionFailure } from '../../base/assert.ts';
 import { fromBase64Url } from '../../base/bytes.ts';
 import type { RotatingDataKeys } from '../../base/data-keys.ts';
+import { deletedOpenFiles } from '../../base/processes.ts';
 import { chunkIdOf, chunkIdOnThread } from '../../chunk/chunk-name.ts';
+import { startReconciler } from '../../runtime/reconciler.ts';
 import type { LogLevel } from '../../runtime/system/log.ts';
 import { systemRuntime } from '../../runtime/system/runtime.ts';
 import { peekAtStore } from '../../store/peek.ts';
@@ -77,6 +80,20 @@ const failed = (error: unknown): void => {
 };
 onAssertionFailure(failed);
 
+let lostLogs: CheckResult[] = [];
+/** A log copy is closed before it is removed, so one that is open and deleted was lost. */
+const findLostLogs = async (): Promise<void> => {
+  const folder = logDirectoryOf(dataDirectory);
+  const remedy = 'That disk has one copy less of its last writes. Hard-reboot its server';
+  lostLogs = (await deletedOpenFiles(process.pid, folder))
+    .filter((name) => !isPresent(join(folder, name)))
+    .map((name) => hostFinding('FILE_LOST', `${join(folder, name)} is gone. ${remedy}`));
+};
+startReconciler({ runtime, reconcile: findLostLogs }, { name: 'lost logs', periodMs: 10 * secondMs });
+
+/** In the run directory, beside the lock. */
+const neededFiles = [`${slot}.sock`, `${slot}.stderr`, 'assignment'];
+
 let idleMs = 0;
 let viewChanged = (): void => {};
 
@@ -98,11 +115,16 @@ const equip: ProcessWorld['equip'] = async ({ view, count, relayed }) => {
   );
   viewChanged = () => direct.update(details().links, view().placements.length > 0);
   viewChanged();
+  const readImageChunk = await openChunkCache(
+    { content: direct.content, hasRoom: () => details().hasRoom && logFiles.hasRoom() },
+    join(dataDirectory, 'disk-cache', String(slot)),
+  );
+  neededFiles.push(`${slot}.packs.sock`);
   return {
     logFiles,
     rpc: direct.rpc,
     chunks: direct.chunks,
-    problems: direct.problems,
+    problems: () => [...direct.problems(), ...lostLogs],
     mayPatch: () => details().mayPatch,
     mayPadLogs: () => details().mayPadLogs === true,
     // A thread loads its code anew, and after an upgrade that may be gone.
@@ -114,10 +136,7 @@ const equip: ProcessWorld['equip'] = async ({ view, count, relayed }) => {
       () => details().isEncrypted,
       () => details().mayNameKeyCheck === true,
     ),
-    readImageChunk: await openChunkCache(
-      { content: direct.content, hasRoom: () => details().hasRoom && logFiles.hasRoom() },
-      join(dataDirectory, 'disk-cache', String(slot)),
-    ),
+    readImageChunk,
     listen: listenOnSocket(runtime.log),
     offerPack: offerPacks(runDirectory, slot, view().self),
   };
@@ -148,13 +167,13 @@ createServer((socket) => diskProcess.accept(socketWire(socket))).listen(
   socketOf(openSync(runDirectory, constants.O_DIRECTORY), slot),
 );
 
-/** Without its lock another process could start beside this one, and without a socket the next agent cannot reach it. */
-const sockets = new Set<string>();
+/**
+ * Without its lock another process could start beside this one, and without a socket the next agent cannot reach it.
+ * Its successor creates them all again.
+ */
 const hasLostFile = (): boolean => {
   if (statSync(lockFile, { throwIfNoEntry: false })?.ino !== fstatSync(lock).ino) return true;
-  for (const name of [`${slot}.sock`, `${slot}.packs.sock`])
-    if (isPresent(join(runDirectory, name))) sockets.add(name);
-    else if (sockets.has(name)) return true;
+  if (!neededFiles.every((name) => isPresent(join(runDirectory, name)))) return true;
   // Through the open descriptor, so that this works while the process can open no file.
   const written = Buffer.alloc(identity.length);
   readSync(lock, written, 0, written.length, 0);

@@ -6,6 +6,8 @@ import { coalesce } from '../../base/coalesce.ts';
 import type { Members } from '../../membership/port.ts';
 import { checker } from '../../peer/check.ts';
 import type { Rpc } from '../../peer/port.ts';
+import type { Runtime } from '../../runtime/ports.ts';
+import { reportUnexpected } from '../../runtime/unexpected.ts';
 import type { CopyCounts, HostCounts } from '../spec/balancer-spec.ts';
 
 const method = 'network.balancerStatistics';
@@ -16,6 +18,7 @@ const checkAnswer = checker("a load balancer's statistics", BalancerStatisticsAn
 export type ReadStatistics = (balancerId: string) => Promise<HostCounts[]>;
 
 interface StatisticsParts {
+  readonly runtime: Runtime;
   readonly rpc: Pick<Rpc, 'handle' | 'request'>;
   readonly members: Pick<Members, 'list' | 'isReachable'>;
   /** Undefined on a host without a data plane. */
@@ -23,7 +26,7 @@ interface StatisticsParts {
 }
 
 /** A host that is down, does not answer or runs an older release is left out. */
-export const openClusterStatistics = ({ rpc, members, local }: StatisticsParts): ReadStatistics => {
+export const openClusterStatistics = ({ runtime, rpc, members, local }: StatisticsParts): ReadStatistics => {
   const readLocal = coalesce(async (balancerId: string) => {
     const copy = await local?.(balancerId);
     return copy ? { copy } : {};
@@ -34,7 +37,8 @@ export const openClusterStatistics = ({ rpc, members, local }: StatisticsParts):
       .request(hostId, method, { balancerId }, { timeoutMs })
       .then(checkAnswer)
       .then(({ copy }) => (copy ? [{ ...copy, hostId }] : []))
-      .catch(() => []);
+      .catch(reportUnexpected(runtime, 'get the statistics of a load balancer', 'NOT_IMPLEMENTED'))
+      .then((counts) => counts ?? []);
   return coalesce(async (balancerId: string) => {
     const hosts = members.list().filter(({ hostId }) => members.isReachable(hostId));
     return (await Promise.all(hosts.map(({ hostId }) => ask(hostId, balancerId)))).flat();

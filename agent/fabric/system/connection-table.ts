@@ -1,5 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { type CheckResult, hostFinding } from '../../../proto/finding.ts';
+import { unlessAbsent } from '../../base/absent.ts';
 import type { Namespace } from './command.ts';
 
 const fullShare = 0.8;
@@ -8,7 +9,7 @@ const fullShare = 0.8;
 export const connectionTableProblems = async ({ pid }: Namespace): Promise<CheckResult[]> => {
   const [statistics = '', maxText] = await Promise.all(
     [`/proc/${pid}/net/stat/nf_conntrack`, '/proc/sys/net/netfilter/nf_conntrack_max'].map((file) =>
-      readFile(file, 'utf8').catch(() => ''),
+      readFile(file, 'utf8').catch(unlessAbsent),
     ),
   );
   // The first column of each row after the heading, in hexadecimal.

@@ -38,6 +38,8 @@ export interface Backend {
   readonly capabilities: Pick<Capabilities, 'diskSources' | 'devicesMax' | 'takesConfigFiles' | 'hasOneCpu'>;
   /** Creates the disks and the config drive in the machine's empty folder. */
   create(machine: Machine, spec: MachineSpec, signal: AbortSignal): Promise<void>;
+  /** In the machine's folder. */
+  diskFiles(definition: MachineDefinition): string[];
   portDevice(machine: Machine, nic: Nic): Promise<PortDevice>;
   /** The supervisor: it runs as root for as long as the machine does, and has the machine's id among its arguments. */
   prepare(

@@ -15,7 +15,8 @@ import { type Launcher, openLauncher } from '../confine/launcher.ts';
 import { readConsoleLog, trimLogs } from '../console-log.ts';
 import { checkDevices } from '../devices.ts';
 import { maintenancePeriodMs, qmpPendingMax } from '../limits.ts';
-import { createFolder, isMachineId, machineFolder } from '../machine-folder.ts';
+import { lostFilesOf, type NeededFiles } from '../lost-files.ts';
+import { createFolder, isMachineId, machineFiles, machineFolder } from '../machine-folder.ts';
 import type {
   Capabilities,
   DriverParts,
@@ -164,6 +165,14 @@ export const openLocalDriver = (parts: DriverParts, directory: string, backend: 
           .finally(() => rm(path, { force: true })),
       );
       yield* file.createReadStream({ autoClose: false, highWaterMark: MiB });
+    },
+    async lostFiles(id) {
+      const machine = machineOf(id);
+      const needed = async (): Promise<NeededFiles> => ({
+        disks: backend.diskFiles(await requireDefinition(machine)),
+        others: [machineFiles.console, localFiles.input],
+      });
+      return locks.isIdle(id) ? lostFilesOf(machine, needed) : [];
     },
     readConsole: async (id, bytesMax) => readConsoleLog(machineOf(id).folder, bytesMax),
     openConsole: (id, kind) =>

@@ -11,7 +11,15 @@ import { missingPrograms } from '../program.ts';
 import { appArmorScript, hasAppArmor, unloadProfile } from './apparmor.ts';
 import { prepareCgroups, removeContainerCgroups } from './cgroups.ts';
 import { lxcConfig } from './config.ts';
-import { createRoot, mountPoint, packRoot, rootIdOf, withoutSubuid, withRoot } from './root-disk.ts';
+import {
+  createRoot,
+  diskFile,
+  mountPoint,
+  packRoot,
+  rootIdOf,
+  withoutSubuid,
+  withRoot,
+} from './root-disk.ts';
 
 const configFile = 'lxc.conf';
 
@@ -38,6 +46,7 @@ const backend: Backend = {
   name: 'lxc',
   capabilities: { diskSources: ['image'], devicesMax: 17, takesConfigFiles: true },
   create: createRoot,
+  diskFiles: () => [diskFile],
   portDevice: async (_machine, nic) => vethFor(nic),
   async prepare(machine, definition, wiring) {
     const host = {

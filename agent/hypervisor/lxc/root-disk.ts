@@ -18,7 +18,7 @@ export const idsPerContainer = 65_536;
 const idBlocks = { first: 0x4000, last: 0x6fff };
 /** Covered with a tmpfs in each private namespace. Unlike the data directory, a container's root user can reach it. */
 export const mountPoint = '/run/shoal-lxc';
-const diskFile = 'root.ext4';
+export const diskFile = 'root.ext4';
 
 /** The host's id for the container's root. The owner of its config folder records it. */
 export const rootIdOf = async (folder: string): Promise<number> =>

@@ -13,10 +13,12 @@ import { unlessAbsent } from '../../base/absent.ts';
 import { deadline } from '../../base/deadline.ts';
 import { keyedSerial } from '../../base/serial.ts';
 import { startReconciler } from '../../runtime/reconciler.ts';
+import { reportUnexpected } from '../../runtime/unexpected.ts';
 import { openLauncher } from '../confine/launcher.ts';
 import { readConsoleLog, trimLogs } from '../console-log.ts';
 import { openGuard } from '../guard.ts';
 import { copyWaitMs, maintenancePeriodMs, qmpPendingMax } from '../limits.ts';
+import { lostFilesOf } from '../lost-files.ts';
 import { diskSocketFile, isMachineId, machineFolder } from '../machine-folder.ts';
 import { findMachineProcess, isSuspended } from '../machine-process.ts';
 import type { Capabilities, ConsoleKind, Driver, DriverParts, Hypervisor, QemuSettings } from '../port.ts';
@@ -46,6 +48,7 @@ import {
   sendMemory,
   type Twin,
 } from './migration.ts';
+import { neededFiles } from './needed-files.ts';
 import { syncUsbDevicesSoon } from './passed-usb.ts';
 import { setPower } from './power.ts';
 import { probeQemu } from './probe.ts';
@@ -94,7 +97,9 @@ const maintain = async (machine: Machine, inferNames: () => void): Promise<void>
   if (!definition || !found || (await isSuspended(found))) return;
   machine.firmwareWatch.start(definition.hardware);
   // A silent guest must not hold up the other machines. The next pass tries again.
-  guest.recover().catch(() => undefined);
+  guest
+    .recover()
+    .catch(reportUnexpected(machine.runtime, 'thaw a guest that an earlier agent has frozen', 'CONFLICT'));
   await qemu.relayFrames(definition);
   await limitBandwidth(machine, definition, found);
   if (!definition.diskNames && !isLegacyProcess(folder)) inferNames();
@@ -246,6 +251,8 @@ export const openQemu: Driver<QemuSettings, Hypervisor> = async (parts, { direct
     pingGuest: async (id) => machineOf(id).guest.ping(),
     suspend: (id, signal) => beforeCopies(id, () => suspend(machineOf(id), signal)),
     restore: (id, signal) => locks.run(id, () => restore(machineOf(id), signal)),
+    lostFiles: async (id) =>
+      locks.isIdle(id) ? lostFilesOf(machineOf(id), (own) => neededFiles(machineOf(id), own)) : [],
     diagnose: async (id) => diagnose(machineOf(id)),
     interrupt: async (id) => void (await machineOf(id).qemu.execute('inject-nmi')),
     cpuInUse: async (id) => cpuInUse(machineOf(id).qemu, offer, (await requireDefinition(machineOf(id))).cpu),

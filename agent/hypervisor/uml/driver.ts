@@ -72,6 +72,7 @@ const backendFor = (needsPreload: boolean): Backend => ({
     await runFor(machine, 'make the config drive', [...format, umlFiles.configDrive, configDriveSize(spec)]);
     await rm(join(machine.folder, localFiles.configFolder), { recursive: true });
   },
+  diskFiles: ({ disks }) => disks.map(rawFile),
   portDevice: async (machine) => ({ kind: 'tap', uid: await uidOf(machine) }),
   async prepare(machine, definition, wiring) {
     const [root] = definition.disks;

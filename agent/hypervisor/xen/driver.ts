@@ -6,7 +6,7 @@ import { makeFolder } from '../../base/durable-path.ts';
 import { programTimeoutMs } from '../limits.ts';
 import { type Backend, type Machine, runFor, shell, vethFor } from '../local/backend.ts';
 import { openLocalDriver } from '../local/driver.ts';
-import { createRawDisk, rawSnapshots } from '../local/raw-disks.ts';
+import { createRawDisk, rawFile, rawSnapshots } from '../local/raw-disks.ts';
 import { machineFiles } from '../machine-folder.ts';
 import type { Driver } from '../port.ts';
 import { findProgram, missingPrograms, runProgram } from '../program.ts';
@@ -49,6 +49,7 @@ const backend: Backend = {
     if (configDrive instanceof Uint8Array)
       await writeFileAtomic(join(machine.folder, machineFiles.configDrive), configDrive, { mode: 0o600 });
   },
+  diskFiles: ({ disks }) => disks.map(rawFile),
   portDevice: async (_machine, nic) => vethFor(nic),
   async prepare({ id, folder }, definition, wiring) {
     await makeFolder(dirname(shortFolder(id)));

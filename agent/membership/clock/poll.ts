@@ -1,9 +1,11 @@
 /** Asks other hosts for their clocks: a few while they confirm the known time, and all of them before that time changes. */
 import { type Static, Type } from 'typebox';
 import { Compile } from 'typebox/compile';
-import { asShoalError } from '../../../proto/error.ts';
+import { hasCode } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import type { Rpc } from '../../peer/port.ts';
+import type { Runtime } from '../../runtime/ports.ts';
+import { reportUnexpected } from '../../runtime/unexpected.ts';
 import type { Members } from '../port.ts';
 import { clamp, majorityOffset, type Reading } from './agreement.ts';
 import type { ClusterClock } from './cluster-clock.ts';
@@ -22,6 +24,7 @@ type Answer = Static<typeof Answer>;
 export const answerSchema = Compile(Answer);
 
 export interface PollParts {
+  readonly runtime: Pick<Runtime, 'log'>;
   readonly clock: ClusterClock;
   readonly rpc: Rpc;
   readonly members: Members;
@@ -42,13 +45,17 @@ export const answerOf = ({ own, known }: ClusterClock): Answer => ({
   hasJumped: known.gap?.kind === 'jump' && !known.mayHaveBeenOff,
 });
 
-const read = async ({ clock, rpc }: PollParts, host: HostId, signal: AbortSignal): Promise<Reading[]> => {
+const read = async (
+  { runtime, clock, rpc }: PollParts,
+  host: HostId,
+  signal: AbortSignal,
+): Promise<Reading[]> => {
   const ask = (method: string): Promise<unknown> =>
     rpc.request(host, method, {}, { timeoutMs: answerMsMax, signal });
   const sentMs = clock.monotonicMs();
   const answer = await ask(clockMethod)
-    .catch((error: unknown) => asShoalError(error).code === 'NOT_IMPLEMENTED' && ask(olderMethod))
-    .catch(() => undefined);
+    .catch((error: unknown) => (hasCode(error, 'NOT_IMPLEMENTED') ? ask(olderMethod) : Promise.reject(error)))
+    .catch(reportUnexpected(runtime, 'read the clock of a host', 'NOT_IMPLEMENTED'));
   if (!answerSchema.Check(answer)) return [];
   const { wallMs, trustedMs, hasJumped } = answer;
   // It answered at some moment of the exchange. Take the one that fits this host's clock best.

@@ -164,7 +164,9 @@ export const joinCluster = async (
   const invite = parseInvite(token);
   const { body } = invite;
   const name = checkHostName(settings.hostName);
-  const present = await readClusterFile(directory, files).catch(() => undefined);
+  const present = await readClusterFile(directory, files).catch((error: unknown) =>
+    hasCode(error, 'DAMAGED') ? undefined : Promise.reject(error),
+  );
   const key = present?.clusterId === body.clusterId ? await openHostKey(directory, files) : undefined;
   if (present && key) {
     return { cluster: present, hostId: key.hostId, welcome: await readWelcome(directory, files) };

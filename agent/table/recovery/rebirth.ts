@@ -17,6 +17,7 @@ import { type Ballot, ballotSource, maxBallot } from '../../register/ballot.ts';
 import { type CountLives, countLives, type Lives, recallNeeded } from '../../register/lives.ts';
 import type { OwnerSet, Partition } from '../../ring/port.ts';
 import type { Chance, Log, Timers } from '../../runtime/ports.ts';
+import { reportUnexpected } from '../../runtime/unexpected.ts';
 import type { KeyValue } from '../../store/key-value.ts';
 import { healPartitionsInFlightMax, syncBackoffBaseMs, syncBackoffCapMs } from '../limits.ts';
 import { noteLife, noteLives, raiseFloor } from '../owner/life-notes.ts';
@@ -143,7 +144,9 @@ export const rebirth = async (world: RebirthWorld, life: number, signal: AbortSi
       );
     for (const [partition, { heard }] of tries)
       if (!isIn(partition, heard, recallNeeded)) tries.delete(partition);
-    const equal = await equals(tries).catch(() => undefined);
+    const equal = await equals(tries).catch(
+      reportUnexpected(world, 'compare registers with the other owners'),
+    );
     for (const [partition, { told }] of tries) {
       // What a quorum of the others holds is chosen: one more that holds it changes nothing.
       const isChosen = isIn(partition, equal?.get(partition), (_owners, quorum) => quorum);

@@ -86,6 +86,11 @@ export const clusterCodes = {
     'A host answers, but cannot write to its disk or start programs. Other hosts take over its servers and its work',
     "Read the kernel's log on the host, and repair the cause or reboot it. It takes work again by itself.",
   ),
+  FILE_LOST: warning(
+    'A file that a host or a running server needs was deleted from the data directory',
+    'Do what the finding says for that file, and find out what has deleted it.',
+  ),
+  CHECK_FAILED: warning("One of a host's health checks fails, so a problem may go unseen", runDoctor),
   HOST_JOINING: info('A host is not in the layout yet', endsByItself),
   HOST_DRAINING: info('A host is moving its servers and data away', 'Wait until they have moved.'),
   HOST_DRAINED: warning('A host is ready to be removed', 'Remove the host, or undrain it.'),

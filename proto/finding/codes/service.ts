@@ -56,8 +56,8 @@ export const serviceCodes = {
     'Add storage or delete data. The server resumes by itself.',
   ),
   SERVER_DAMAGED: warning(
-    'The definition of a server on its host is damaged. The guest runs on, but takes no actions and may lose its network',
-    'Correct the file that the finding names, and delete its last line, which is the checksum.',
+    'The definition of a server on its host is damaged or gone. The guest runs on, but can only be deleted, and may lose its network',
+    'Put back or correct the file that the finding names, and delete its last line, which is the checksum.',
   ),
   SERVER_DOWN: warning(
     'A server should run, and does not',
