@@ -30,7 +30,7 @@ import { openDownWatch } from './down-watch.ts';
 import { openExits } from './exits.ts';
 import { openHangWatch } from './hang-watch.ts';
 import { type KeeperParts, openKeeperSteps } from './keeper-steps.ts';
-import { isOwnStart, planServer, waitsForHold } from './server-plan.ts';
+import { isOwnStart, planServer, unlessLeaving, waitsForHold } from './server-plan.ts';
 import { newTending, type Tending } from './tending.ts';
 
 export interface Keeper {
@@ -122,7 +122,7 @@ export const startKeeper = (given: Omit<KeeperParts, 'lookSoon' | 'firmware'> & 
       if (outcome === 'killed') steps.forgive(serverId);
       if (outcome !== 'current') return true;
     }
-    const power = await hangs.power(serverId);
+    const power = await hangs.power(serverId).catch(unlessLeaving(server, self));
     const step = planServer(server, power, self);
     downs.sawPower(serverId, own.has(serverId) && step.do !== 'remove' ? power : undefined);
     if (step.do === 'remove' || step.do === 'let go') hangs.forget(serverId);
@@ -242,6 +242,8 @@ export const startKeeper = (given: Omit<KeeperParts, 'lookSoon' | 'firmware'> & 
       ...machineExports(parts).map(({ writer }) => writer.id),
     ]);
     await mapLimit(all.union(new Set(damaged.keys())), keeperParallelMax, look, signal);
+    // A damaged definition may name any image.
+    if (damaged.size > 0) return;
     const definitions = await Promise.all(machines.map((id) => hypervisor.definition(id)));
     await parts.imageFiles.prune(new Set(definitions.flatMap(baseFilesOf)));
   };

@@ -3,6 +3,7 @@
  * so a step needs only to lead nearer.
  */
 
+import { hasCode } from '../../../proto/error.ts';
 import type { Power } from '../../hypervisor/port.ts';
 import { type MoveStep, planMove } from '../move/move-plan.ts';
 import { disksOf, hasPendingDisks } from '../record/disks.ts';
@@ -123,3 +124,12 @@ export const planServer = (server: Server | undefined, found: Power | undefined,
       return power === 'paused' || power === 'migrated' ? settled(server, 'paused') : { do: 'accept off' };
   }
 };
+
+/** For `catch`. A machine that must go from here is ended even if its definition is damaged, or it would run twice. */
+export const unlessLeaving =
+  (server: Server | undefined, self: string) =>
+  (thrown: unknown): undefined => {
+    const step = planServer(server, undefined, self);
+    if (hasCode(thrown, 'DAMAGED') && (step.do === 'let go' || step.do === 'remove')) return undefined;
+    throw thrown;
+  };

@@ -214,6 +214,20 @@ for (const [name, setting] of Object.entries({
     await reaches('ACTIVE');
   });
 
+for (const state of ['intact', 'damaged'])
+  test(`evacuation: an agent that returns ends the guest that has outlived it, whose definition is ${state}`, async (t) => {
+    const { cloud, a, b, act, guestOn } = await setUp(t, { isLocal: true });
+    await a.kill();
+    t.is((await act({ evacuate: { host: 'b' } })).status, 200);
+    await cloud.expireLeasesUntil('the evacuation', async () => guestOn(b)?.power === 'running');
+    t.is(guestOn(a).power, 'running');
+    const unreadable = () => Promise.reject(new ShoalError('DAMAGED', 'It fails its checksum'));
+    if (state === 'damaged') Object.assign(a.hypervisor, { power: unreadable, definition: unreadable });
+    await cloud.addHost('a', { hypervisor: a.hypervisor, keyValue: a.keyValue, directory: a.directory });
+    await until('the old copy is gone', () => !guestOn(a), 10_000);
+    t.is(guestOn(b).power, 'running');
+  });
+
 test('drain: a running server leaves live', async (t) => {
   const { cloud, a, b, guestOn } = await setUp(t);
   const { memory } = guestOn(a);
