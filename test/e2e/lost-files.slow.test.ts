@@ -46,7 +46,7 @@ const findings = async () => (await world.cloud.operator('GET', '/health')).heal
 const pidsWith = (word) => allPids().filter((pid) => argumentsOf(pid).includes(word));
 const guestsOf = (id) => pidsWith(`guest=${id}`).filter(leadsSession);
 
-/** Notes each moment at which a guest is not its first process alone, or is not shown as running. */
+/** Notes each moment at which a guest is not its first process alone, or is shown as down. */
 const watchServers = async () => {
   for (; !world.isOver; await sleep(secondMs))
     for (const { id, pid } of world.servers) {
@@ -54,7 +54,9 @@ const watchServers = async () => {
       if (pids.join() !== String(pid))
         world.faults.add(`${id} began as process ${pid}, and is now [${pids}]`);
       const { server } = await world.cloud.nova('GET', `/servers/${id}`).catch(() => ({}));
-      if (server && server.status !== 'ACTIVE') world.faults.add(`${id} is shown as ${server.status}`);
+      // UNKNOWN is the status while the host is sick or its agent is down, and does not say that the server has stopped.
+      if (server && !['ACTIVE', 'UNKNOWN'].includes(server.status))
+        world.faults.add(`${id} is shown as ${server.status}`);
     }
 };
 
