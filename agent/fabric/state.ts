@@ -66,7 +66,12 @@ export const openState = async (
   log: Log,
   directory: string,
   files: Pick<Files, 'read' | 'write'> = systemFiles,
-): Promise<{ readonly state: FabricState; save(): Promise<void>; distrust(): void; isLost(): Promise<boolean> }> => {
+): Promise<{
+  readonly state: FabricState;
+  save(): Promise<void>;
+  distrust(): void;
+  isLost(): Promise<boolean>;
+}> => {
   const file = join(directory, 'network.json');
   let state = emptyState();
   let [isDamaged, isStored] = [false, false];

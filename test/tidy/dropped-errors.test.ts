@@ -15,7 +15,7 @@ const allowed = {
   compute: 7,
   disk: 4,
   fabric: 4,
-  hypervisor: 43,
+  hypervisor: 44,
   identity: 4,
   image: 1,
   membership: 1,

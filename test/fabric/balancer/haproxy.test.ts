@@ -158,7 +158,12 @@ ava('statistics come from the hosts that give a valid answer', async (t) => {
   const request = async (to, _, body) => handlers[to]('a', body);
   const readers = Object.entries(locals).map(([hostId, local]) => {
     const handle = (_, handler) => Object.assign(handlers, { [hostId]: handler });
-    return openClusterStatistics({ rpc: { handle, request }, members, local });
+    return openClusterStatistics({
+      runtime: { log: { warn() {} } },
+      rpc: { handle, request },
+      members,
+      local,
+    });
   });
   t.deepEqual(await readers.at(-1)('web'), [
     { hostId: 'a', ...copy({ web: counts(1), other: counts(5) }) },
