@@ -24,6 +24,10 @@ export const elsewhere: Readonly<Record<string, string>> = {
     'it only chooses among rows that the archive has authenticated',
   'agent/backup/restore/source/saved-project.ts':
     'it only chooses among rows that the archive has authenticated',
+  'agent/backup/restore/source/gaps.ts':
+    'warnings that the archive has authenticated, and test/backup/result.test.ts',
+  'agent/object/restore/bucket-access.ts': 'a policy that was checked before it was stored',
+  'agent/panel/page/servers/size-fields.ts': 'proto/custom-size.ts parses the text',
   'agent/base/atomic-file.ts': 'gives bytes as they are',
   'agent/hypervisor/qemu/screenshot.ts': 'the seeded test in test/hypervisors/screenshot.test.ts',
   'agent/base/checked-json.ts': 'every flip and cut in test/base/checked-json.test.ts',
