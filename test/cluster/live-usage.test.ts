@@ -3,6 +3,7 @@ import test from 'ava';
 import { Registry } from 'prom-client';
 import { serveLiveUsage } from '../../agent/cluster/live-usage.ts';
 import { addServerGauges } from '../../agent/cluster/metrics/server-gauges.ts';
+import { ShoalError } from '../../proto/error.ts';
 
 const use = { cpuPercent: 99, memoryBytes: 5 };
 const serverOf = (id, projectId) => ({ id, projectId, ...use });
@@ -12,7 +13,7 @@ const openHost = () => {
   const host = { nowMs: 0, asked: [] };
   const answers = {
     b: async () => ({ hosts: [], servers: [serverOf('db', 'p2')] }),
-    old: () => Promise.reject(new Error('no such method')),
+    old: () => Promise.reject(new ShoalError('NOT_IMPLEMENTED', 'no such method')),
   };
   serveLiveUsage(
     {

@@ -9,6 +9,7 @@ import { systemMachine } from '../../agent/compose/system-machine.ts';
 import { openKeyValue } from '../../agent/store/lmdb-key-value.ts';
 import { sub } from '../../agent/store/namespace.ts';
 import { codec } from '../../proto/codec.ts';
+import { ShoalError } from '../../proto/error.ts';
 import { startCluster } from '../peer/cluster.ts';
 import { takePorts } from '../ports.ts';
 
@@ -33,7 +34,8 @@ test('other copy: a host that is down, still copying or without a layout does no
     log: { error: (line) => errors.push(line) },
     timers: { sleep: async () => answers.shift() },
   };
-  const request = async (to) => (to === 'b' && answers[0]) || Promise.reject(new Error('down'));
+  const request = async (to) =>
+    (to === 'b' && answers[0]) || Promise.reject(new ShoalError('UNREACHABLE', 'down'));
   const roster = { list: () => (answers.length > 0 ? ['a', 'b', 'c'] : []).map((hostId) => ({ hostId })) };
   let waits = 0;
   await awaitOtherCopy(

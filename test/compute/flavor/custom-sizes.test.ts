@@ -175,7 +175,7 @@ test('custom disks stay within the quota of gigabytes: in a race, a resize and a
   const [id, ...more] = raced.flatMap(({ value }) => value ?? []);
   t.deepEqual(more, []);
   await rig.reaches(id, 'ACTIVE');
-  const refusal = { code: 'FORBIDDEN', message: /6 of 10 gigabytes/ };
+  const refusal = { code: 'FORBIDDEN', message: /6 of 10 GiB/ };
   await t.throwsAsync(resize(id, 'custom.1c.100m.11g'), refusal);
   await t.throwsAsync(cloneServer(member, id, { name: 'two' }), refusal);
   await t.throwsAsync(create('custom.1c.100m.0g'), refusal);

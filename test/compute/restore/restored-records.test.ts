@@ -58,8 +58,8 @@ test('a restore says what has become of each server', (t) => {
     [{ vmState: 'error', host: null, mode: 'shelved' }, 'shelved nowhere'],
     [{ mode: 'shelved' }, 'shelved nowhere'],
     [{ mode: 'rescued' }, 'active backup changed It is no longer rescued.'],
-    [{ mode: 'suspended' }, 'stopped backup missing A backup holds no memory, so it is stopped.'],
-    [{ wanted: 'paused' }, /^stopped backup missing .* no memory/],
+    [{ mode: 'suspended' }, 'stopped backup left out A backup holds no memory, so it is stopped.'],
+    [{ wanted: 'paused' }, /^stopped backup left out .* no memory/],
     [{ move: aMove('cold', 'verifying') }, 'active backup repaired Its move or job was ended.'],
     [{ disks: [local('root'), volume('x')] }, /^active backup changed Its local disks are now replicated/],
     [{ disks: [own('root'), volume('y')] }, /^active backup repaired Volume v-y was detached/],
@@ -100,7 +100,7 @@ test('a restore gives a volume to one server, keeps the latest names, and builds
   ]);
   t.regex(
     draft.notes.map(Object.values).join('\n'),
-    /^repaired,server,.*bb.*\nmissing,server,.*dd.*still being built/,
+    /^repaired,server,.*bb.*\nmissing,true,server,.*dd.*still being built/,
   );
   const ref = { projectId: 'p1' };
   const group = (id, memberIds) => ({ ...ref, id, userId: 'u1', memberIds, reservations: [] });
