@@ -2,6 +2,7 @@
 
 import type { Command } from 'commander';
 import { flavorForResize, growsInPlace } from '../../proto/client/size.ts';
+import { ShoalError } from '../../proto/error.ts';
 import type { Discard } from '../../proto/rest/discards.ts';
 import type { Client } from '../client.ts';
 import { askFirst, mustAsk, withYes } from '../confirm.ts';
@@ -69,9 +70,6 @@ const verbs: Readonly<Record<string, Verb>> = {
       const flavor = size ? await flavorForResize(api, serverId, size, named) : named;
       if (named || !flavor || !(await growsInPlace(api, serverId, flavor)))
         return { resize: { flavorRef: flavor?.id } };
-      say(
-        'The root disk grows in place, with nothing to confirm. Grow its partition in the guest, or reboot a cloud image.',
-      );
       return { 'shoal-growRootDisk': { flavorRef: flavor.id } };
     },
   },
@@ -124,12 +122,21 @@ export const actionCommands = (server: Command): void => {
     changing(command, servers, async (api, [wanted = ''], options: Options) => {
       const { id } = await find(api, servers, wanted);
       // Scripts confirm every resize.
-      const growth = name === 'confirm' ? await lastGrowth(api, id) : undefined;
+      const growth = name === 'confirm' || name === 'revert' ? await lastGrowth(api, id) : undefined;
+      if (growth && name === 'revert')
+        throw new ShoalError(
+          'CONFLICT',
+          `Cannot revert server ${JSON.stringify(wanted)}: its root disk has grown in place, and cannot shrink. A resize with --flavor can be reverted`,
+        );
       if (growth) return { id, until: growth };
       const action = await body(options, api, id);
       if (discard && mustAsk(options) && ((await discardsNow?.(options, api, id)) ?? true))
         await askFirst(command, discard, `Really ${name} server ${JSON.stringify(wanted)}?`);
       const { pending } = await act(api, id, action);
+      if ('shoal-growRootDisk' in action)
+        say(
+          'The root disk grows in place, with nothing to confirm or revert. Grow its partition in the guest, or reboot a cloud image.',
+        );
       return { id, until: pending };
     });
   }

@@ -103,6 +103,7 @@ withServers('a root disk grows in place, and a script may still confirm that', a
     flavor: { id: 'custom.1c.128m.2g' },
   });
   t.like(await nemo('server confirm grown --wait'), { status: 'ACTIVE' });
+  await fails(t, nemo('server revert grown'), 'CONFLICT', /grown in place/);
   t.like(await nemo('server resize grown --flavor m1.nano --disk 3 --wait'), { status: 'VERIFY_RESIZE' });
   t.like(await nemo('server confirm grown --wait'), { status: 'ACTIVE' });
   await nemo('server delete grown --wait');
