@@ -190,7 +190,10 @@ test('an admin leaves the addresses to the LAN, and a server then has none from 
   await finishDialog(admin);
   await visit(page, 'launch');
   await fill(formOf(page), { Name: 'free', Network: 'Directly on the LAN: public' });
-  await see(page, 'no security group protects the server');
+  for (const Address of ['198.51.100.7', '']) {
+    await fill(formOf(page), { Address });
+    await see(page, 'no security group protects the server');
+  }
   await launch(page);
   await see(page, 'The LAN or the guest chooses its address.');
   await request(page, 'DELETE', `/compute/v2.1/servers/${(await serverNamed(page, 'free')).id}`);

@@ -117,9 +117,10 @@ const networkFields = ({ networks, subnets, routers, groups }: Choices): Field<N
       .flatMap(({ allocation_pools }) => allocation_pools.map(({ start, end }) => `${start} to ${end}`))
       .join(', ');
   const addressNote = (values: Values<Name>): Children => {
-    const note = isFiltered(values)
-      ? rangesOf(values.network) && `Leave it empty for a free one from ${rangesOf(values.network)}.`
-      : "The LAN's DHCP server or the guest chooses the address, and no security group protects the server.";
+    const ranges = rangesOf(values.network);
+    const note = isUnmanaged(values.network)
+      ? `${ranges ? `Give one from ${ranges}. Without one, the` : 'The'} LAN's DHCP server or the guest chooses the address, and no security group protects the server.`
+      : ranges && `Leave it empty for a free one from ${ranges}.`;
     return html`<p class="hint">${note}</p>`;
   };
   const hasAddressField = ({ network }: Values<Name>): boolean =>
