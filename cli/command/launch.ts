@@ -61,7 +61,7 @@ export const launchCommand = (program: Command): void => {
     const server = await launch(api, report, imageOrFile, options);
     if (format === 'json') return printOne(format, { ...server, created_resources: created });
     if (addressesOf(server).length === 0 && (await hasUnmanagedPort(api, server.id))) {
-      const advice = `The LAN gives it its address, which shoal does not know. Look it up in the LAN's DHCP server, or with: shoal server console ${quoted(server.name)}`;
+      const advice = `The LAN gives it its address, which shoal does not know, and no security group protects it. Look the address up in the LAN's DHCP server, or with: shoal server console ${quoted(server.name)}`;
       if (remote.length > 0) throw new ShoalError('CONFLICT', `Cannot run the command. ${advice}`);
       return say(advice);
     }

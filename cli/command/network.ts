@@ -153,7 +153,7 @@ export const networkCommands = (program: Command): void => {
       .addOption(
         new Option(
           '--dhcp <server>',
-          'who gives servers on the LAN their addresses; lan needs no range, and gives up security groups (default: shoal)',
+          'who gives servers on the LAN their addresses; lan needs no range, and gives up security groups (default: as before, at first shoal)',
         ).choices(['shoal', 'lan']),
       )
       .option('--gateway <address>', "the LAN's router (default: this machine's)")

@@ -1,9 +1,11 @@
 /** The network for `shoal launch`: one on which the user can reach the new server. */
 
+import { isLan } from '../../proto/client/lan.ts';
 import { ensureDefaultNetwork, type Report } from '../../proto/client/launch.ts';
 import {
   defaultExternalNetwork,
   gatewayOf,
+  isBridgeOnly,
   isTrusted,
   isTrustedExternal,
   neutron,
@@ -59,10 +61,11 @@ export const ensureNetwork = async (api: Client, report: Report): Promise<Placem
   const usable = withSubnets.filter((network) => isTrusted(network, 'access_as_shared'));
   const own = usable.filter((network) => !isProviderNetwork(network));
   for (const network of own) if (await gatewayOf(api, network.id)) return { network, isRouted: true };
-  // Without floating IPs, a shared network is the only kind that may be reachable.
+  // Without floating IPs, only a shared network or the LAN itself may be reachable.
+  const lans = known.filter((network) => isBridgeOnly(network) && isLan(api, network));
   const [network] = withSubnets.some(isTrustedExternal)
     ? []
-    : [...usable.filter(({ shared }) => shared), ...own];
+    : [...usable.filter(({ shared }) => shared), ...lans, ...own];
   if (network) return { network, isRouted: false };
   const made = await ensureDefaultNetwork(api, report);
   return { network: made, isRouted: (await gatewayOf(api, made.id)) !== undefined };

@@ -168,7 +168,13 @@ export const connectLan = async (
       if (!found) await neutron.network.remove(api, network).catch(() => {});
       throw error;
     });
-  if (dhcp === undefined) return network;
+  if (dhcp === undefined) {
+    if (network['shoal:unmanaged'])
+      say(
+        `Network "${network.name}" still leaves servers' addresses to the LAN. ${unmanagedEffect} To change that, add --dhcp shoal.`,
+      );
+    return network;
+  }
   const changed = found
     ? await neutron.network.update(api, found.id, { 'shoal:unmanaged': dhcp === 'lan' })
     : network;

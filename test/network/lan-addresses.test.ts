@@ -2,6 +2,7 @@
 import test from 'ava';
 import { networkDataOf } from '../../agent/compute/metadata/network-data.ts';
 import { fixedFormats } from '../../agent/membership/formats.ts';
+import { ensureNetwork } from '../../cli/launch/network.ts';
 import { connectLan, planLan } from '../../cli/network/lan.ts';
 import { specOf } from '../../cli/server/create.ts';
 import { shareNetwork } from '../../proto/client/lan.ts';
@@ -34,7 +35,7 @@ const start = async (t, pool, options = {}, formats = undefined) => {
     const spec = { name: 'one', imageRef: cloud.image.id, flavorRef: '42', networkIds: [id], ...more };
     return (await api.network.ports.ofDevice(await createServer(who, spec)))[0];
   };
-  return { admin, member, id, boot, connect, cloud };
+  return { api, admin, member, id, boot, connect, cloud };
 };
 
 const addressesOf = ({ fixedIps }) => fixedIps.map(({ address }) => address);
@@ -88,6 +89,17 @@ test('an unmanaged LAN needs no range, and then takes no routers and no security
     specOf(member, () => {}, 'one', { ...options, fixedIp: '192.0.2.9' }),
     { message: /--network/ },
   );
+});
+
+test('launch uses a LAN without a range, and a range that is added says that it changes nothing for servers', async (t) => {
+  const { api, admin, member, id, boot, connect } = await start(t, undefined, { dhcp: 'lan' });
+  for (const who of [member, admin])
+    t.like(await ensureNetwork(who, () => {}), { network: { id }, isRouted: false });
+  const stranger = clientOf({ api }, `member:${'b'.repeat(32)}`);
+  t.not((await ensureNetwork(stranger, () => {})).network.id, id);
+  await connect(range);
+  t.regex(said.join(''), /still leaves.*no security groups.*--dhcp shoal/);
+  t.like(await boot(), { fixedIps: [], portSecurity: false });
 });
 
 test('only a physical network is unmanaged, and only once every host knows that', async (t) => {
