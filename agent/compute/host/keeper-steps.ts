@@ -290,8 +290,8 @@ export const openKeeperSteps = (parts: KeeperParts, self: string): KeeperSteps =
       } else if (mayPass || (!refusal && (await isHostToBlame(server)))) return;
       const why = exits.explain(step, server, error, refusal);
       if (await exits.passOn(step, server, error, refusal)) return parts.lookSoon(server.id);
-      if (step.do === 'build') return giveUp(server, why);
-      if (step.do === 'job') await failJob(parts, server, step.job, why);
+      if (step.do === 'build') await giveUp(server, why);
+      else if (step.do === 'job') await failJob(parts, server, step.job, why);
       else if (step.do === 'move' && step.part === 'leave') await abort(parts, server, 'error', why);
       else await fail(server, why, refusal && isOwnStart(step, server) ? hostFaultCode : undefined);
       parts.lookSoon(server.id);

@@ -2,7 +2,7 @@
  * The keeper of a host's machines: the only one that touches them. It compares each server's record with what is
  * here and closes the gap, for all at every look and for one when poked.
  *
- *   what it looks at = claims here ∪ rows that name this host ∪ machines here
+ *   what it looks at = claims here ∪ rows that name this host ∪ machines here ∪ servers that it last read as its own
  *
  * A claim leads to the server even before its record names this host; the rows lead to servers of a host that lost
  * its disk; the machines lead to what nobody wants any more. A record that cannot be read is left for the next look:
@@ -237,6 +237,7 @@ export const startKeeper = (given: Omit<KeeperParts, 'lookSoon' | 'firmware'> & 
     const all = new Set([
       ...claims.list().map(({ serverId }) => serverId),
       ...machines,
+      ...own.keys(),
       ...rows,
       ...Object.keys(hypervisor.guard.permits().machines),
       ...machineExports(parts).map(({ writer }) => writer.id),

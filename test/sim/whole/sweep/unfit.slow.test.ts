@@ -109,6 +109,18 @@ story(
 );
 
 story(
+  'a server whose creation has failed is no finding',
+  async (t, { cloud, prepared, victim, request, untilStatus, findings }) => {
+    prepared.add('a1 running');
+    const id = await request({ host: victim.name });
+    t.is((await untilStatus(id, 'ERROR'))['OS-EXT-SRV-ATTR:host'], null);
+    await cloud.sleep(60 * secondMs);
+    t.deepEqual(await findings('SERVER_DOWN'), []);
+  },
+  failingSteps,
+);
+
+story(
   'it keeps the memory of a suspended server that it cannot resume',
   async (t, { cloud, prepared, victim, own, act, untilStatus, untilFound, untilRuns }) => {
     await act(own, { suspend: null });
