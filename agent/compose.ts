@@ -33,7 +33,7 @@ export interface Agent {
   /** What the API port answers. */
   served(): readonly Served[];
   declaredTables(): readonly DeclaredTable[];
-  /** Resolves when its data turns out to be older than what the host did, and for a promotion: stop it, and start it again. */
+  /** Resolves when its data turns out to be older than what the host did, for a promotion, and after a repair: stop it, and start it again. */
   readonly outdated: Promise<void>;
   /** For a halting agent: shuts the guests down, and lets other hosts take them at once. */
   haltGuests(graceMs: number): Promise<void>;
@@ -165,7 +165,7 @@ export const startAgent = async (
     apiUrl,
     served: http.served,
     declaredTables: tables.allDeclared,
-    outdated: Promise.race([node.outdated, backup.standby.mustRestart]),
+    outdated: Promise.race([node.outdated, backup.standby.mustRestart, core.selfCheck.repaired]),
     haltGuests: compute.haltGuests,
     stop: () => running.disposeAsync(),
   };

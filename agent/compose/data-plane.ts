@@ -13,6 +13,7 @@ import type { Tunnel } from '../fabric/plan/host-view.ts';
 import type { Paths } from '../fabric/plan/paths.ts';
 import { standardMtu } from '../fabric/spec/mtu.ts';
 import type { NetworkHost, TopologySource } from '../fabric/spec/topology.ts';
+import { hasState } from '../fabric/state.ts';
 import type { HostAddresses } from '../fabric/system/host-addresses.ts';
 import { startTunnelProbes } from '../fabric/tunnel-probes.ts';
 import { outsideNetworksOf } from '../hypervisor/settings.ts';
@@ -148,9 +149,17 @@ export const openDataPlane = async (
   const kernel = await network.probeKernel();
   if ('refusal' in kernel) {
     const problem = `Servers get user-mode networking only: ${kernel.refusal}`;
-    runtime.log.warn(problem);
-    if (config.profile === 'lan' && providers.length > 0)
-      core.addHealthCheck(() => [hostFinding('DATA_PLANE_UNAVAILABLE', problem)]);
+    // On a host that has had a data plane, user-mode networking would cut new servers off from the others.
+    if (await hasState(directory, network.files))
+      core.selfCheck.lacks('networks', kernel.refusal, async () => {
+        const probed = await network.probeKernel();
+        if ('refusal' in probed) throw new Error(probed.refusal);
+      });
+    else {
+      runtime.log.warn(problem);
+      if (config.profile === 'lan' && providers.length > 0)
+        core.addHealthCheck(() => [hostFinding('DATA_PLANE_UNAVAILABLE', problem)]);
+    }
     publish(core, source, { hostId: peer.self, tunnel: null, physicalNetworks: [], supportsVlan: false });
     serveEncryptionCheck(core);
     return undefined;

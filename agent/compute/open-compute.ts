@@ -148,7 +148,8 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
     ports: network.ports,
     hosts: openHostCalls(rpc),
   };
-  const { hypervisor, problems } = await system.openDrivers(parts, settings);
+  const { hypervisor, problems, broken } = await system.openDrivers(parts, settings);
+  if (broken) parts.selfCheck?.lacks('hypervisor', broken.why, broken.attempt);
   const cpus = openCpus(base, hypervisor, settings);
   const shared = {
     ...base,

@@ -61,6 +61,15 @@ export const forgetBalancers = (state: FabricState, self: HostId): void => {
   }
 };
 
+const fileIn = (directory: string): string => join(directory, 'network.json');
+
+/** A file that cannot be read is there too. */
+export const hasState = (directory: string, files: Pick<Files, 'read'> = systemFiles): Promise<boolean> =>
+  files.read(fileIn(directory)).then(
+    (stored) => stored !== undefined,
+    () => true,
+  );
+
 /** `save` writes only after a change or over a damaged file, and must not be called twice at once. */
 export const openState = async (
   log: Log,
@@ -72,7 +81,7 @@ export const openState = async (
   distrust(): void;
   isLost(): Promise<boolean>;
 }> => {
-  const file = join(directory, 'network.json');
+  const file = fileIn(directory);
   let state = emptyState();
   let [isDamaged, isStored] = [false, false];
   try {

@@ -344,6 +344,8 @@ export interface Hypervisor
 /** Why a driver cannot run here. Shown to users and operators. */
 export interface Refusal {
   readonly refusal: string;
+  /** It is installed, and does not run. */
+  readonly isBroken?: true;
 }
 
 export interface DriverParts {

@@ -44,13 +44,11 @@ export const runProgram = (
   });
 
 /** Where PATH has it, or undefined. */
-export const findProgram = async (name: string): Promise<string | undefined> => {
-  for (const folder of [
-    ...(process.env.PATH ?? '').split(delimiter),
-    '/usr/bin',
-    '/usr/local/bin',
-    '/usr/sbin',
-  ]) {
+export const findProgram = async (
+  name: string,
+  folders = process.env.PATH ?? '',
+): Promise<string | undefined> => {
+  for (const folder of [...folders.split(delimiter), '/usr/bin', '/usr/local/bin', '/usr/sbin']) {
     const path = join(folder, name);
     if (
       folder &&

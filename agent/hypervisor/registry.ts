@@ -68,14 +68,23 @@ export interface OpenedDrivers {
   readonly hypervisor: Hypervisor | Refusal;
   /** Why drivers that the settings ask for cannot run. */
   readonly problems: readonly string[];
+  /** QEMU is installed and does not run. `attempt` throws until it does. */
+  readonly broken?: { readonly why: string; attempt(): Promise<void> } | undefined;
 }
+
+const tryQemu = async ({ accel = 'auto' }: RegistrySettings): Promise<void> => {
+  const found = await (await import('./qemu/probe.ts')).probeQemu(accel);
+  if ('refusal' in found) throw new Error(found.refusal);
+};
 
 export const openDrivers = async (parts: DriverParts, settings: RegistrySettings): Promise<OpenedDrivers> => {
   const drivers = new Map<DriverName, MachineDriver>();
   const [reasons, problems]: [string[], string[]] = [[], []];
+  let broken: OpenedDrivers['broken'];
   for (const [name, result] of Object.entries(settings.drivers ?? (await probeAll(parts, settings)))) {
     if ('refusal' in result) {
       reasons.push(result.refusal);
+      if (result.isBroken) broken = { why: result.refusal, attempt: () => tryQemu(settings) };
       if (name in (settings.hypervisors ?? {}))
         problems.push(`It cannot use a configured hypervisor. ${result.refusal}`);
     } else drivers.set(name as DriverName, result);
@@ -84,9 +93,10 @@ export const openDrivers = async (parts: DriverParts, settings: RegistrySettings
     return {
       hypervisor: { refusal: reasons.join('; ').slice(0, 1_000) || 'all hypervisors are disabled' },
       problems,
+      broken,
     };
   if (reasons.length > 0) parts.runtime.log.info('some hypervisors cannot run here', { why: reasons });
   const guard =
     drivers.get('qemu')?.guard ?? openGuard(parts.runtime, machinesDirectory(settings.directory, 'qemu'));
-  return { hypervisor: await combineDrivers(drivers, guard), problems };
+  return { hypervisor: await combineDrivers(drivers, guard), problems, broken };
 };

@@ -38,6 +38,7 @@ const abilities = {
   disks: { action: 'serve disks', neededFor: 'starts', periodMs: 5 * secondMs },
   hypervisor: { action: 'run the programs of its servers', neededFor: 'starts', periodMs: minuteMs },
   machines: { action: 'start servers', neededFor: 'starts', periodMs: minuteMs, isOnDemand: true },
+  networks: { action: 'connect servers to their networks', neededFor: 'starts', periodMs: minuteMs },
 } as const satisfies Record<string, Rule>;
 
 type Ability = keyof typeof abilities;
@@ -64,6 +65,9 @@ const paces = {
 /** A busy host or disk is slow at times. A slow disk has not one quick write among so many. */
 const timedAttempts = 12;
 
+/** A program may print a whole stack trace. The log has all of it. */
+const whyCharsMax = 500;
+
 export interface Sickness {
   readonly ability: Ability;
   /** Follows "cannot". */
@@ -75,6 +79,10 @@ export interface Sickness {
 export interface SelfCheck {
   /** `attempt` rejects or hangs while the host lacks the ability. One attempt runs at a time. */
   watch(ability: Ability, attempt: () => Promise<unknown>): void;
+  /** For a part that did not open when the agent started. The host lacks the ability from now on, and `attempt` finds the repair. */
+  lacks(ability: Ability, why: string, attempt: () => Promise<unknown>): void;
+  /** Resolves when such a part would open. The agent must then start again. */
+  readonly repaired: Promise<void>;
   /** What keeps the host from all its work. */
   sickness(): Sickness | undefined;
   /** What keeps it from starting servers: that, or a lesser fault. */
@@ -97,6 +105,7 @@ interface Watch extends Reconciler {
   round(): Promise<Outcome>;
   /** One round, whose failure counts at once. */
   decide(): Promise<void>;
+  fail(why: string): void;
   sickness(): Sickness | undefined;
 }
 
@@ -150,7 +159,7 @@ const startWatch = (
 
   const fallSick = (why: string): void => {
     if (!sickness) runtime.log.error(`this host cannot ${action}`, { why });
-    sickness = { ability, action, why };
+    sickness = { ability, action, why: why.replace(/\s+/g, ' ').slice(0, whyCharsMax) };
     passes = 0;
     changed();
   };
@@ -175,13 +184,16 @@ const startWatch = (
 
   const settings = { name: 'self-check', periodMs, firstAfterMs: periodMs };
   const reconciler = startReconciler({ runtime, reconcile }, settings);
+  const fail = (why: string): void => {
+    fallSick(why);
+    reconciler.poke();
+  };
   return {
     ...reconciler,
+    fail,
     async decide() {
       const outcome = await round(stopping.signal);
-      if (outcome.is === 'passed' || stopping.signal.aborted) return;
-      fallSick(outcome.why);
-      reconciler.poke();
+      if (outcome.is !== 'passed' && !stopping.signal.aborted) fail(outcome.why);
     },
     stop() {
       stopping.abort();
@@ -202,9 +214,17 @@ export const openSelfCheck = (runtime: Runtime, members: { setUnfit(isUnfit: boo
   const sickness = (): Sickness | undefined => firstOf(neededFor('all'));
   const refusal = (): Sickness | undefined => sickness() ?? firstOf(neededFor('starts'));
   const tell = (): void => members.setUnfit(sickness() !== undefined);
+  const repaired = Promise.withResolvers<void>();
   return {
     sickness,
     refusal,
+    repaired: repaired.promise,
+    lacks(ability, why, attempt) {
+      const changed = (): void => (watch.sickness() ? tell() : repaired.resolve());
+      const watch = startWatch(runtime, ability, attempt, changed);
+      watches.push(watch);
+      watch.fail(why);
+    },
     watch: (ability, attempt) => void watches.push(startWatch(runtime, ability, attempt, tell)),
     async passes() {
       const outcomes = await Promise.all(neededFor('all').map((watch) => watch.round()));

@@ -28,7 +28,7 @@ export const reasonTable = {
   ),
   PERMITS_UNWRITABLE: under('SERVERS_FROZEN')(
     'A host cannot write the permits of its servers, and has frozen them',
-    'Make room in /run on the host, or in /dev/shm for an agent without root. The servers resume by themselves.',
+    'Repair the cause that HOST_SICK names, such as a broken nft or a full /run (/dev/shm without root). The servers resume by themselves.',
   ),
   METADATA_UNWRITABLE: under('HOST_SICK')(
     'A host cannot write its metadata, so it counts for no quorum',

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { checkPorts } from '../../agent/compose/doctor/network-checks.ts';
-import { checkPrograms } from '../../agent/compose/doctor/system-checks.ts';
+import { checkPrograms, checkProgramsRun } from '../../agent/compose/doctor/system-checks.ts';
 import { planConfig, readConfig, writeConfig } from '../../agent/compose/host-config.ts';
 
 const hostId = '12D3KooWQYhTNQdmr3ArTeUHRYzFg94BKyTkoWBDWez9kSCVe2Xo';
@@ -46,6 +46,12 @@ test('config: a new host needs room for ten ports, and an earlier release may ha
 test('doctor: a host that lacks only haproxy does not fail', (t) => {
   const statuses = [[], ['haproxy'], ['haproxy', 'nftables']].map((missing) => checkPrograms(missing).status);
   t.deepEqual(statuses, ['ok', 'warn', 'fail']);
+});
+
+test('doctor: a program that is installed and does not run is named', async (t) => {
+  const { status, detail } = await checkProgramsRun({ true: '--version', false: '--version' });
+  t.is(status, 'fail');
+  t.regex(detail, /^false does not run/);
 });
 
 test('doctor: with the agent stopped, a disk process may hold its port, and nobody else may hold the others', async (t) => {

@@ -113,3 +113,16 @@ test('self-check: one failed trial refuses servers until two have worked, and le
   await scene.pass(200);
   t.deepEqual([trials - failed, scene.check.refusal()], [2, undefined]);
 });
+
+test('self-check: a part that did not open refuses servers at once, and its repair asks for a new start', async (t) => {
+  const scene = openScene(async () => {});
+  let [attempt, isRepaired] = [failWith('no nft'), false];
+  void scene.check.repaired.then(() => (isRepaired = true));
+  scene.check.lacks('networks', 'no\n  nft', () => attempt());
+  t.like(scene.check.refusal(), { ability: 'networks', why: 'no nft' });
+  await scene.pass(200);
+  t.false(isRepaired);
+  attempt = async () => {};
+  await scene.pass(12);
+  t.true(isRepaired);
+});

@@ -18,7 +18,7 @@ import {
   checkFileSystem,
   checkKernel,
   checkKvm,
-  checkPrograms,
+  checkProgramsRun,
   checkSystem,
   checkTimeSync,
 } from './system-checks.ts';
@@ -74,7 +74,7 @@ export const runDoctor = async (runtime: Runtime, options: HostOptions, format: 
   const results = await Promise.all([
     checkSystem(thisSystem()),
     checkKvm(),
-    checkPrograms(),
+    checkProgramsRun(),
     checkKernel(),
     checkTimeSync(),
     checkDisk(nearestExisting(data)),

@@ -5,10 +5,12 @@ import { type HostSystem, supportedSystems } from '../../../cli/host-system.ts';
 import { bytes } from '../../../cli/output.ts';
 import { missingPackages, systemPackages } from '../../../cli/system-packages.ts';
 import { GiB } from '../../../proto/units.ts';
+import { commandEnv } from '../../base/command.ts';
 import { inodesMin, systemFiles } from '../../base/files.ts';
 import { fileSystemOf, supportedFileSystems } from '../../chunk/disk/file-systems.ts';
 import { reserveBytesDefault } from '../../chunk/limits.ts';
-import { runProgram } from '../../hypervisor/program.ts';
+import { programTimeoutMs } from '../../hypervisor/limits.ts';
+import { findProgram, runProgram } from '../../hypervisor/program.ts';
 import { probeQemu } from '../../hypervisor/qemu/probe.ts';
 import { type Check, checkTimeoutMs, fail, ok, warn } from './check.ts';
 
@@ -54,6 +56,31 @@ export const checkPrograms = (missing: string[] = missingPackages(systemPackages
   return missing.length === 0
     ? ok('programs', 'All are installed')
     : fail('programs', `Some are missing. Run: apt-get install ${missing.join(' ')}`);
+};
+
+/** Those without which no server starts, with the argument that makes each say its version. `checkKvm` runs QEMU. */
+const vitalPrograms = {
+  'qemu-img': '--version',
+  nft: '--version',
+  ip: '-Version',
+  bridge: '-Version',
+  dnsmasq: '--version',
+  nice: '--version',
+  bash: '--version',
+};
+
+/** A program that is installed may still lack a library. */
+export const checkProgramsRun = async (programs: Record<string, string> = vitalPrograms): Promise<Check> => {
+  const installed = checkPrograms();
+  const failureOf = async ([name, argument]: [string, string]): Promise<string[]> => {
+    const path = (await findProgram(name, commandEnv.PATH)) ?? (await findProgram(name));
+    if (!path) return installed.status === 'fail' ? [] : [`${name} is not installed`];
+    const { status, stderr } = await runProgram(path, [argument], { timeoutMs: programTimeoutMs });
+    return status === 0 ? [] : [`${name} does not run: ${stderr.split('\n')[0] || 'it hangs or crashes'}`];
+  };
+  const failures = (await Promise.all(Object.entries(programs).map(failureOf))).flat();
+  if (failures.length === 0) return installed;
+  return fail('programs', [...failures, ...(installed.status === 'ok' ? [] : [installed.detail])].join('. '));
 };
 
 export const checkKernel = async (): Promise<Check> => {

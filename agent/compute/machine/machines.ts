@@ -1,11 +1,12 @@
 /** Defines a server's machine from its record, and supplies what it needs to run: disks, base images and NICs. */
 
-import { hasCode } from '../../../proto/error.ts';
+import { hasCode, ShoalError } from '../../../proto/error.ts';
 import { allDisksOf, defaultUserNic } from '../../hypervisor/devices.ts';
 import { namesAtStart } from '../../hypervisor/disk-names.ts';
 import { driverOf } from '../../hypervisor/host-drivers.ts';
 import type { MachineDefinition, MachineSpec } from '../../hypervisor/port.ts';
 import type { Formats } from '../../membership/formats.ts';
+import type { SelfCheck } from '../../membership/self-check.ts';
 import type { PortDetails } from '../../network/port.ts';
 import type { OwnDevices } from '../device/own-devices.ts';
 import { cpuLimitsOf } from '../flavor/cpu-limits.ts';
@@ -45,6 +46,7 @@ export interface MachineParts extends InstanceParts, DiskParts {
   readonly devices: Pick<OwnDevices, 'assign'>;
   readonly firmware: FirmwareCopies;
   readonly starts: Pick<Starts, 'unlessHeld'>;
+  readonly selfCheck?: SelfCheck;
 }
 
 export interface Machines {
@@ -200,6 +202,9 @@ export const openMachines = (parts: MachineParts): Machines => {
   };
 
   const powerOn: Machines['powerOn'] = async (server, signal) => {
+    const refusal = parts.selfCheck?.refusal();
+    // It would start, with user-mode networking.
+    if (refusal?.ability === 'networks') throw new ShoalError('INTERNAL', refusal.why);
     await syncNics(parts, server, signal);
     await syncLimits(parts, server);
     await exportDisks(parts, server);

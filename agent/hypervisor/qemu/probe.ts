@@ -54,6 +54,6 @@ export const probeQemu = async (wish: AccelSetting): Promise<QemuPrograms | Refu
   const { status, stdout, stderr } = await runProgram(system, ['--version'], { timeoutMs: programTimeoutMs });
   const version = /version (\d+\.\d+\.\d+)/.exec(stdout)?.[1];
   if (status !== 0 || !version)
-    return { refusal: `${system} does not run: ${stderr || stdout}`.slice(0, 300) };
+    return { refusal: `${system} does not run: ${stderr || stdout}`.slice(0, 300), isBroken: true };
   return { system, image, accel, version };
 };

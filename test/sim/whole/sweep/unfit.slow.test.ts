@@ -121,6 +121,24 @@ story(
 );
 
 story(
+  'an agent that starts with a broken dnsmasq starts no server without its network, and recovers',
+  async (t, { cloud, prepared, victim, create, untilFound, untilAllRun }) => {
+    const pinned = await create({ host: victim.name, metadata: { 'shoal:failover': 'false' } });
+    prepared.break();
+    victim.cutPower();
+    victim.powerOn();
+    t.regex((await untilFound('HOST_SICK')).text, /cannot connect servers .*dnsmasq/);
+    t.is((await untilFound('SERVER_DOWN')).subject.id, pinned);
+    t.not(hostOf(cloud, await create()), victim);
+    prepared.repair();
+    await untilAllRun();
+    t.is(hostOf(cloud, pinned), victim);
+    await cloud.site.untilGreen();
+  },
+  (cloud) => openSeam(cloud, 'a1', 'program dnsmasq', 'fails'),
+);
+
+story(
   'it keeps the memory of a suspended server that it cannot resume',
   async (t, { cloud, prepared, victim, own, act, untilStatus, untilFound, untilRuns }) => {
     await act(own, { suspend: null });
