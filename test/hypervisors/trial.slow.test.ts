@@ -1,6 +1,7 @@
 /** The trial machine, with the real QEMU. */
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
+import { programTimeoutMs } from '../../agent/hypervisor/limits.ts';
 import { findProgram } from '../../agent/hypervisor/program.ts';
 import { machinesDirectory, openDriver, withQemu } from './real-qemu.ts';
 
@@ -23,4 +24,15 @@ withQemu('trial: it fails with the cause while qemu-img is broken, and leaves no
   await driver.checkPrograms();
   await driver.tryStart();
   t.deepEqual([readdirSync(directory), changed], [[], []]);
+});
+
+withQemu('trial: a qemu-img that hangs ends it in time', async (t) => {
+  t.timeout(2 * programTimeoutMs);
+  const directory = machinesDirectory(t);
+  const [programs, { PATH }] = [join(directory, '../hanging'), process.env];
+  mkdirSync(programs);
+  writeFileSync(join(programs, 'qemu-img'), '#!/bin/sh\nexec sleep 100\n', { mode: 0o755 });
+  process.env.PATH = programs + delimiter + PATH;
+  const driver = await openDriver(directory).finally(() => Object.assign(process.env, { PATH }));
+  await t.throwsAsync(driver.tryStart(), { message: /^Cannot make the disk of a trial machine/ });
 });

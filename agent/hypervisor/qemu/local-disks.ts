@@ -22,7 +22,7 @@ const cannotMake = ({ id }: Machine, reason: string): ShoalError =>
 
 const run = async (machine: Machine, [program = '', ...args]: readonly string[]): Promise<void> => {
   const { status, stderr } = await runProgram(program, args, {
-    timeoutMs: formatTimeoutMs,
+    timeoutMs: machine.diskTimeoutMs ?? formatTimeoutMs,
     cwd: machine.folder,
   });
   if (status !== 0) throw cannotMake(machine, stderr);

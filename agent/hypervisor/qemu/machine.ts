@@ -28,6 +28,8 @@ export interface Machine extends DriverParts {
   readonly programs: QemuPrograms & { readonly offer: CpuOffer };
   readonly launcher: Launcher;
   readonly capabilities: Capabilities;
+  /** For each program that makes one of its disks, in place of `formatTimeoutMs`. */
+  readonly diskTimeoutMs?: number;
 }
 
 export const requireDefinition = async ({ id, folder }: Machine): Promise<QemuDefinition> => {

@@ -38,7 +38,9 @@ export const clearTrial = async (machine: Machine): Promise<void> => {
 export const tryStart = async (machine: Machine): Promise<void> => {
   await clearTrial(machine);
   try {
-    await start(machine, await define(machine, specOf(machine.id), new AbortController().signal), ['-S']);
+    // No other trial can find the repair while this one hangs.
+    const hurried = { ...machine, diskTimeoutMs: programTimeoutMs };
+    await start(machine, await define(hurried, specOf(machine.id), new AbortController().signal), ['-S']);
   } catch (cause) {
     const { message } = cause as Error;
     throw new Error(message.replace(`machine ${machine.id}`, 'a trial machine'), { cause });
