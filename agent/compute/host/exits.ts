@@ -5,7 +5,7 @@
  *   it cannot start servers           those that need a start, or whose disk it does not serve
  *   it can, but one server's fails    that one, if it is new or nobody has asked for the start, to a few other hosts
  */
-import type { ShoalError } from '../../../proto/error.ts';
+import { ShoalError } from '../../../proto/error.ts';
 import { secondMs } from '../../../proto/units.ts';
 import type { SelfCheck, Sickness } from '../../membership/self-check.ts';
 import { within } from '../../runtime/within.ts';
@@ -35,18 +35,21 @@ export interface ExitParts extends HandOffParts, Pick<DiskParts, 'disks'> {
 export interface Exits {
   /** Before any step. True: the server has left, waits to, or has waited for this host's repair. The look ends. */
   leaves(server: Server): Promise<boolean>;
+  /** The failure of a build that cannot begin, because the host can write no permit. */
+  buildRefusal(server: Server): ShoalError | undefined;
   /** After a step has failed: what the host lacks, if that was a start and it cannot start any machine. */
   blame(step: Step, server: Server, error: ShoalError): Promise<Sickness | undefined>;
   /** The server's fault for that failure. It names each host that may be the cause. */
   explain(step: Step, server: Server, error: ShoalError, refusal: Sickness | undefined): string;
   /** For a failure that is the host's, or is final here. False: the server stays. */
   passOn(step: Step, server: Server, error: ShoalError, refusal: Sickness | undefined): Promise<boolean>;
-  /** Settles with the step. If a start hangs on an unfit host, `onStuck` is called and the server leaves. A move here ends. */
+  /** Settles with the step. If a start hangs on an unfit host, `onStuck` is called and the server leaves. A move here ends. `onTried` follows each try. */
   watch<T>(
     step: Step,
     server: Server,
     work: Promise<T>,
     onStuck: (why: string, isLeaving: boolean) => void,
+    onTried: () => Promise<unknown>,
   ): Promise<T>;
 }
 
@@ -111,6 +114,12 @@ export const openExits = (parts: ExitParts): Exits => {
       if (isTried) restsUntilMs.set(server.id, runtime.clock.monotonicMs() + restMs);
       return isTried;
     },
+    buildRefusal(server) {
+      const sickness = selfCheck?.sickness();
+      const isRefused =
+        sickness?.ability === 'permits' && server.vmState === 'building' && needsLease(server);
+      return isRefused ? new ShoalError('NO_CAPACITY', sickness.why) : undefined;
+    },
     async blame(step, server, error) {
       if (!isStart(step, server)) return undefined;
       return mayBeHostFault(error)
@@ -140,7 +149,7 @@ export const openExits = (parts: ExitParts): Exits => {
         leave(server, { why, start: 'failed', waits: false, not })
       );
     },
-    async watch(step, server, work, onStuck) {
+    async watch(step, server, work, onStuck, onTried) {
       const isPull = step.do === 'move' && step.part === 'pull';
       if (!selfCheck || server.driver || !(isPull || isStart(step, server))) return work;
       const ended = work.then(
@@ -170,9 +179,11 @@ export const openExits = (parts: ExitParts): Exits => {
         delayMs = refusal ? slowStartMs : slowStartPeriodMs;
         const isOver =
           refusal &&
-          (await giveAway(refusal).catch((error: unknown) =>
-            runtime.log.warn('cannot give a server away', { server: server.id, error }),
-          ));
+          (await giveAway(refusal)
+            .finally(onTried)
+            .catch((error: unknown) =>
+              runtime.log.warn('cannot give a server away', { server: server.id, error }),
+            ));
         if (isOver) break;
       }
       return work;

@@ -102,6 +102,7 @@ export const startKeeper = (given: Omit<KeeperParts, 'lookSoon' | 'firmware'> & 
   const rereadAfterExit = async ({ id }: Server): Promise<boolean> => {
     const server = await read(id);
     if (server?.host === self) own.set(id, server);
+    else own.delete(id);
     return server?.host !== self || !isEvacuating(server);
   };
 
@@ -118,6 +119,8 @@ export const startKeeper = (given: Omit<KeeperParts, 'lookSoon' | 'firmware'> & 
       // Throws while the server's driver is missing, when its machine would seem to be lost.
       driverOf(hypervisor, server);
       if (await exits.leaves(server)) return rereadAfterExit(server);
+      const refusal = exits.buildRefusal(server);
+      if (refusal) return steps.handleFailure({ do: 'build' }, server, refusal).then(() => false);
       const outcome = await checkCopy(parts, server);
       if (outcome === 'killed') steps.forgive(serverId);
       if (outcome !== 'current') return true;
@@ -147,7 +150,9 @@ export const startKeeper = (given: Omit<KeeperParts, 'lookSoon' | 'firmware'> & 
     };
     try {
       const work = isOrdered ? startOrder.start(serverId, take) : take();
-      const isAgain = await (server ? exits.watch(step, server, work, stuck) : work);
+      const isAgain = await (server
+        ? exits.watch(step, server, work, stuck, () => rereadAfterExit(server))
+        : work);
       downs.forget(serverId);
       return isAgain;
     } catch (thrown) {

@@ -111,8 +111,8 @@ story(
 story(
   'a server whose creation has failed is no finding',
   async (t, { cloud, prepared, victim, request, untilStatus, findings }) => {
-    prepared.add('a1 running');
-    const id = await request({ host: victim.name });
+    prepared.add('a1 define');
+    const id = await request({ host: victim.name, networks: 'none' });
     t.is((await untilStatus(id, 'ERROR'))['OS-EXT-SRV-ATTR:host'], null);
     await cloud.sleep(60 * secondMs);
     t.deepEqual(await findings('SERVER_DOWN'), []);
@@ -189,6 +189,14 @@ story('with /run full its servers leave, and it takes none until it can write a 
   await cloud.site.untilGreen();
 });
 
+story('a build that meets a full /run goes on elsewhere, or fails with the cause', async (t, scene) => {
+  const { victim, create, request, untilStatus, cloud } = scene;
+  victim.ailments.isRunFull = true;
+  const [free, named] = await Promise.all([create(), request({ host: victim.name })]);
+  t.not(hostOf(cloud, free), victim);
+  t.regex((await untilStatus(named, 'ERROR')).fault.message, /Host a1 cannot renew the permits/);
+});
+
 story(
   'a sick one gives servers away without freezing a guest that must stay',
   async (t, { cloud, prepared, victim, own, create, act, untilStatus, untilRuns, until, show }) => {
@@ -228,10 +236,12 @@ story(
 
 story(
   'a start that hangs and then goes on runs no second guest',
-  async (t, { cloud, prepared, victim, own, crash, untilRuns }) => {
+  async (t, { cloud, prepared, victim, own, crash, untilRuns, findings }) => {
     prepared.gate = Promise.withResolvers();
     crash(own);
     t.not(await untilRuns(own), victim);
+    await cloud.sleep(40 * secondMs);
+    t.deepEqual(await findings('SERVER_DOWN'), []);
     prepared.gate.resolve();
     await cloud.site.untilGreen();
     t.false(victim.machines.has(own));
