@@ -38,12 +38,12 @@ const setUp = async (fields = {}, more = {}) => {
 };
 const [start, build] = [{ do: 'start' }, { do: 'build' }];
 const move = (part) => ({ do: 'move', part });
-const sick = { selfCheck: { passes: async () => false } };
+const sick = { selfCheck: { passes: async () => false, refusal: () => undefined } };
 
 test('a failed step puts the server in ERROR only if it is final and the host is not to blame', (t) => {
   const [error, givenUp] = [
     'error,server.fail failed,look soon',
-    'error,server.create failed,unguard,release images',
+    'error,server.create failed,unguard,release images,look soon',
   ];
   const [leaving, onLocalDisk] = [{ move: aMove('cold', 'preparing') }, { disks: [local('root')] }];
   return each(t, async (step, code, ...given) => (await setUp(...given)).fail(step, code), [
