@@ -3,7 +3,7 @@ import { ShoalError } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import { isRemote } from '../../hypervisor/kinds.ts';
 import type { Members } from '../../membership/port.ts';
-import { failsOver } from './disks.ts';
+import { failsOver, needsLease } from './disks.ts';
 import type { Server } from './server.ts';
 import { failed, vmStateOf } from './server-state.ts';
 
@@ -20,6 +20,14 @@ export const hostStatusOf = (members: Hosts, { host }: Pick<Server, 'host'>): Ho
 
 export const isOnSickHost = (members: Hosts, { host }: Pick<Server, 'host'>): boolean =>
   members.get(host as HostId)?.fitness?.isUnfit === true;
+
+/** A host that only fails to start servers gives away those that it has failed, unless that would lose their disks. */
+export const mayLeaveLiveHost = (members: Hosts, server: Server): boolean =>
+  isOnSickHost(members, server) ||
+  (server.vmState === 'error' &&
+    needsLease(server) &&
+    !server.driver &&
+    Boolean(members.get(server.host as HostId)?.vitals?.computeRefusal));
 
 /** The server as clients see it. Never stored: the record is right again as soon as the host returns. */
 export const asObserved = (

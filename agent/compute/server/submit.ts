@@ -5,7 +5,7 @@ import type { Members } from '../../membership/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import type { HostCalls } from '../calls/host-calls.ts';
 import type { History } from '../record/history.ts';
-import { hostStatusOf, isOnSickHost } from '../record/host-status.ts';
+import { hostStatusOf, mayLeaveLiveHost } from '../record/host-status.ts';
 import { openRequestFor, type Subject, taskNumberOf, type Work, withRequest } from '../record/outcomes.ts';
 import type { Records } from '../record/records.ts';
 import type { Server } from '../record/server.ts';
@@ -44,7 +44,7 @@ export const requireAllowed = (
   action: ActionName,
 ): void => {
   const host =
-    action === 'evacuate' && isOnSickHost(members, server) ? 'down' : hostStatusOf(members, server);
+    action === 'evacuate' && mayLeaveLiveHost(members, server) ? 'down' : hostStatusOf(members, server);
   const circumstances = { isAdmin: !principal || isAdmin(principal), host } as const;
   const refusal = refusalOf(server, action, circumstances);
   if (refusal) throw refusal;

@@ -139,6 +139,21 @@ story(
 );
 
 story(
+  'a server that has opted out can be evacuated once its start has failed',
+  async (t, { prepared, victim, create, crash, act, untilStatus, untilFound, untilRuns }) => {
+    const pinned = await create({ host: victim.name, metadata: { 'shoal:failover': 'false' } });
+    breakAll(prepared);
+    await untilFound('HOST_SICK');
+    await t.throwsAsync(act(pinned, { evacuate: {} }), { message: /still in use/ });
+    crash(pinned);
+    await untilStatus(pinned, 'ERROR');
+    await act(pinned, { evacuate: {} });
+    t.not(await untilRuns(pinned), victim);
+  },
+  qemuOn('a1'),
+);
+
+story(
   'it keeps the memory of a suspended server that it cannot resume',
   async (t, { cloud, prepared, victim, own, act, untilStatus, untilFound, untilRuns }) => {
     await act(own, { suspend: null });
