@@ -157,7 +157,7 @@ export const openDataPlane = async (
       });
     else {
       runtime.log.warn(problem);
-      if (config.profile === 'lan' && providers.length > 0)
+      if (config.profile === 'lan' && (providers.length > 0 || !kernel.needsRoot))
         core.addHealthCheck(() => [hostFinding('DATA_PLANE_UNAVAILABLE', problem)]);
     }
     publish(core, source, { hostId: peer.self, tunnel: null, physicalNetworks: [], supportsVlan: false });

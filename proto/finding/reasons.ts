@@ -128,7 +128,7 @@ export const reasonTable = {
   ),
 
   DATA_PLANE_UNAVAILABLE: network(
-    'A host with network.providers gives its servers only user-mode networking',
+    'A host that runs as root or has network.providers gives its servers only user-mode networking',
     `Run the agent as root, install what "shoal doctor" says is missing, and ${restart}`,
   ),
   DATA_PLANE_FAILED: network('A host cannot apply its networks at all', runDoctor),

@@ -21,6 +21,12 @@ export const hostStatusOf = (members: Hosts, { host }: Pick<Server, 'host'>): Ho
 export const isOnSickHost = (members: Hosts, { host }: Pick<Server, 'host'>): boolean =>
   members.get(host as HostId)?.fitness?.isUnfit === true;
 
+/** Its host's agent has started without QEMU, so nothing looks at its guest. */
+const isUntended = (members: Hosts, { host, driver }: Server): boolean => {
+  const vitals = members.get(host as HostId)?.vitals;
+  return !driver && Boolean(vitals?.computeRefusal) && vitals?.memoryTotalMiB === 0;
+};
+
 /** A host that only fails to start servers gives away those that it has failed, unless that would lose their disks. */
 export const mayLeaveLiveHost = (members: Hosts, server: Server): boolean =>
   isOnSickHost(members, server) ||
@@ -49,8 +55,8 @@ export const asObserved = (
     !isRemote(server.driver);
   if (isOff) return { ...server, vmState: 'stopped' };
   // Its guest may have lost its disk, or be frozen for the sake of others, and nothing starts it elsewhere.
-  const isInDoubt =
-    vmState === 'active' && !server.taskState && isOnSickHost(members, server) && !failsOver(server);
+  const mayBeStuck = isOnSickHost(members, server) && !failsOver(server);
+  const isInDoubt = vmState === 'active' && !server.taskState && (mayBeStuck || isUntended(members, server));
   return { ...server, vmState: isInDoubt ? 'unknown' : vmState };
 };
 

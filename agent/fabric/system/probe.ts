@@ -25,9 +25,9 @@ export const loadBridgeNetfilter = async (sysctls = bridgeSysctls): Promise<void
 
 /** Tries everything that the data plane needs in a namespace that ends with the trial. */
 export const probeKernel = async (): Promise<
-  { readonly supportsVlan: boolean } | { readonly refusal: string }
+  { readonly supportsVlan: boolean } | { readonly refusal: string; readonly needsRoot?: true }
 > => {
-  if (process.getuid?.() !== 0) return { refusal: 'the agent does not run as root' };
+  if (process.getuid?.() !== 0) return { refusal: 'the agent does not run as root', needsRoot: true };
   const trial = [
     'dnsmasq --version >/dev/null',
     `echo 1 >${bridgeSysctls}/bridge-nf-call-iptables`,

@@ -170,7 +170,13 @@ test("a server shows Nova's status and power state", (t) => {
 
 test("the state of a server's host decides what it shows, and whether its machine can be read", async (t) => {
   const members = new Map(
-    Object.entries({ a: {}, left: { state: 'left' }, sick: { fitness: { isUnfit: true } } }),
+    Object.entries({
+      a: {},
+      left: { state: 'left' },
+      sick: { fitness: { isUnfit: true } },
+      refusing: { vitals: { computeRefusal: 'nft is broken', memoryTotalMiB: 4096 } },
+      bare: { vitals: { computeRefusal: 'QEMU is broken', memoryTotalMiB: 0 } },
+    }),
   );
   const sick = { host: 'sick', disks: [local('root')] };
   await each(t, (fields, isOff) => asObserved(members, running(fields), { isOff: () => isOff }).vmState, [
@@ -181,6 +187,8 @@ test("the state of a server's host decides what it shows, and whether its machin
     [{ ...sick, taskState: 'pausing' }, false, 'active'],
     [{ ...sick, vmState: 'stopped' }, false, 'stopped'],
     [{ host: 'sick' }, false, 'active'],
+    [{ host: 'refusing' }, false, 'active'],
+    [{ host: 'bare' }, false, 'unknown'],
     [{ host: 'left', move: aMove('evacuation', 'arriving') }, false, 'unknown'],
     [{ host: 'left', move: aMove('live', 'preparing') }, false, 'unknown'],
   ]);

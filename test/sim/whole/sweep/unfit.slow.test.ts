@@ -139,6 +139,20 @@ story(
 );
 
 story(
+  'a host that has never had a data plane is named if its dnsmasq is broken',
+  async (t, { prepared, victim, untilFound }) => {
+    prepared.break();
+    victim.cutPower();
+    victim.files.delete('/data/network.json');
+    victim.powerOn();
+    const found = await untilFound('NETWORK_PROBLEM');
+    t.like(found, { reason: 'DATA_PLANE_UNAVAILABLE', subject: { name: victim.name } });
+    t.regex(found.text, /dnsmasq/);
+  },
+  (cloud) => openSeam(cloud, 'a1', 'program dnsmasq', 'fails'),
+);
+
+story(
   'a server that has opted out can be evacuated once its start has failed',
   async (t, { prepared, victim, create, crash, act, untilStatus, untilFound, untilRuns }) => {
     const pinned = await create({ host: victim.name, metadata: { 'shoal:failover': 'false' } });
