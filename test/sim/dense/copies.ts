@@ -3,6 +3,7 @@ import { isRevivedNote } from '../../../proto/copy-result.ts';
 import { secondMs } from '../../../proto/units.ts';
 import { admin } from '../whole/site.ts';
 import { cluster, compute, identity, network, volume } from '../whole/tenants.ts';
+import { currentOf } from './areas/buckets.ts';
 import { object as objectKind } from './areas/object-model.ts';
 import { differs } from './compare.ts';
 import { visitExport, visitGuest } from './disks.ts';
@@ -104,6 +105,8 @@ export const checkBucket = async (
   for (const object of saved.object.filter(({ $bucket }) => $bucket === name)) {
     const key = object.$path[1];
     const copy = { id: `${newName}/${key}`, $bucket: newName, $project: project, $path: [newName, key] };
+    const { s3, swift } = await objectKind.details.openness(copy, turn);
+    turn.judge((s3 || swift) && !currentOf(object)?.isPublic && `the copy of ${object.id} is not private`);
     for (const field of ['content', 'versions', 'tag'])
       turn.judge(
         differs(

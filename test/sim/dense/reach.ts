@@ -14,6 +14,7 @@ export const newReach = (areas: Area[], kinds: Record<string, Kind>, random: Prn
       area,
       sent: 0,
       succeeded: 0,
+      shapes: new Set<string>(),
     })),
   );
   const usedAreas = areas.filter(() => random.chance(areaShare));
@@ -27,8 +28,9 @@ export const newReach = (areas: Area[], kinds: Record<string, Kind>, random: Prn
   const met = new Set<string>();
   const pairOf = (first: string, second: string): string => `${first} > ${second}`;
 
-  const weightOf = ({ on, makes, ends, weight = ends ? 0.4 : 1, sent, succeeded }): number =>
-    (weight * (kinds[on ?? makes]?.weight ?? 1)) / (1 + succeeded + sent / 4);
+  /** An action stays likely while its requests keep taking new shapes. */
+  const weightOf = ({ on, makes, weight = 1, sent, succeeded, shapes }): number =>
+    weight * (kinds[on ?? makes]?.weight ?? 1) * ((2 + shapes.size) / (2 + succeeded + sent)) ** 2;
 
   return {
     /** What has been rare comes more often. With `doc` it is an action on that, best one that has not yet followed those before. */
@@ -49,9 +51,25 @@ export const newReach = (areas: Area[], kinds: Record<string, Kind>, random: Prn
     },
     named: (title: string): Action => all.find((action) => action.title === title),
     makersOf: (kind: string): Action[] => all.filter(({ makes }) => makes === kind),
-    count(action, doc: Doc | undefined, hasSucceeded: boolean): void {
+    /** The makers of what belongs to a resource of this kind, or refers to it. */
+    usersOf: (kind: string): Action[] =>
+      all.filter(
+        ({ on, makes }) =>
+          makes && (on === kind || Object.values(kinds[makes].refs ?? {}).some(([to]) => to === kind)),
+      ),
+    count(action, doc: Doc | undefined, hasSucceeded: boolean, request: string): void {
       action.sent++;
-      if (hasSucceeded) action.succeeded++;
+      if (hasSucceeded) {
+        action.succeeded++;
+        // Names, ids and numbers all have a digit.
+        action.shapes.add(
+          request
+            .replace(/[\w.:/-]*\d[\w.:/-]*/g, '')
+            .split(/\W+/)
+            .sort()
+            .join(),
+        );
+      }
       if (!doc) return;
       const history = histories.get(doc) ?? new Set();
       for (const first of history) met.add(pairOf(first, action.title));

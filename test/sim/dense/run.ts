@@ -29,6 +29,8 @@ const firstActions = [
   'compute createServer',
   'image createImage',
   'image uploadImage',
+  'network createFloatingip',
+  'compute actOnServer:addFloatingIp',
   'volume createVolume',
   'compute attachVolume',
   'volume createVolume',

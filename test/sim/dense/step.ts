@@ -12,7 +12,7 @@ import { checkReads } from './reads.ts';
 import { changingCalls, send } from './routes.ts';
 
 /** How often an id is another project's or of something deleted, the caller may only read, and a request is sent although the model expects a refusal. */
-const [alienShare, readerShare, refusedShare] = [0.06, 0.02, 0.35];
+const [alienShare, readerShare, refusedShare] = [0.06, 0.02, 0.7];
 /** How often other actions prepare the resource for the one that was drawn. */
 const leadInShare = 0.6;
 
@@ -31,7 +31,7 @@ export const newTurn = (run, random: Prng, tenant, title: string, action?: Actio
     (!doc.$project && !model.kinds[doc.$kind].isSharedWith);
   const oneOf = (docs: Doc[], kind?: string): Doc => {
     if (docs.length === 0) throw Object.assign(new NothingFits(), { kind });
-    const doc = random.pick(docs);
+    const doc = docs.includes(run.favourite) && random.chance(0.8) ? run.favourite : random.pick(docs);
     turn.touched.push(doc);
     return doc;
   };
@@ -79,12 +79,18 @@ export const newTurn = (run, random: Prng, tenant, title: string, action?: Actio
     hasRoom: (kind: string) =>
       model.all(kind, (doc) => isOwn(doc) && !model.kinds[kind].isImplied?.(doc)).length <
       (model.kinds[kind].max ?? 2),
-    /** Takes another action first, or afterwards. That one takes no further ones. */
+    /** Takes another action first, or afterwards. That one takes no further ones, and names `doc` where it can. */
     async take(other: Action, doc?: Doc, isPreparing = false): Promise<void> {
       if (!run.isAside)
         await step(
-          newTurn({ ...run, isAside: true, isPreparing }, random.fork(), tenant, other.title, other),
-          doc,
+          newTurn(
+            { ...run, isAside: true, isPreparing, favourite: doc },
+            random.fork(),
+            tenant,
+            other.title,
+            other,
+          ),
+          other.on === doc?.$kind ? doc : undefined,
         );
     },
     /** Tries to make one, also if the seed has switched that off. */
@@ -120,6 +126,9 @@ const prepare = async (turn, focus?: Doc) => {
     if (doc && mayLead && !turn.alien && random.chance(leadInShare))
       for (const title of model.kinds[doc.$kind].leadIn?.(doc, action, random) ?? [])
         await turn.take(reach.named(title), doc, true);
+    // A deletion must then be refused, or take these along.
+    if (action.ends && doc && mayLead && !turn.alien && random.chance(leadInShare))
+      for (const maker of random.sample(reach.usersOf(doc.$kind), 2)) await turn.take(maker, doc);
     return { doc, plan: await action.plan(turn, doc) };
   } catch (thrown) {
     if (thrown instanceof NothingFits) {
@@ -141,6 +150,7 @@ export const step = async (turn, focus?: Doc): Promise<{ doc?: Doc } | undefined
   const asReader = !turn.isAdmins && !plan.by && !turn.isPreparing && random.chance(readerShare);
   const caller = plan.by ?? (turn.isAdmins ? admin : asReader ? tenant.reader : tenant.caller);
   const ids = plan.ids ?? [...(doc?.$path ?? (doc ? [doc.id] : [])), plan.at];
+  const request = JSON.stringify([doc?.status, plan.query, plan.headers, plan.body]);
   cloud.operations++;
   const answer = await send(turn, caller, ids, plan);
   const reason =
@@ -167,7 +177,7 @@ export const step = async (turn, focus?: Doc): Promise<{ doc?: Doc } | undefined
   await action.area.probe?.(turn);
   const isLeft = doc && !turn.alien && model.all(doc.$kind).includes(doc);
   if (isLeft && random.chance(0.2)) await checkReads(turn, doc);
-  turn.reach.count(action, turn.alien === doc ? undefined : doc, isDone || action.isUnsupported);
+  turn.reach.count(action, turn.alien === doc ? undefined : doc, isDone || action.isUnsupported, request);
   if (isDone && plan.thenMakes) await turn.make(plan.thenMakes);
   return { doc: isLeft && (!doc.$project || doc.$project === tenant.id) ? doc : undefined };
 };

@@ -152,7 +152,7 @@ const actions = {
   ),
   startRestore: withBackup(
     (turn, ...backup) => (turn.random.chance(0.25) ? restoreProject : restoreOne)(turn, ...backup),
-    { weight: 3 },
+    { weight: 6 },
   ),
   cancelRestore: withBackup(
     async (turn, backup, saved) => {

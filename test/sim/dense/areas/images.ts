@@ -38,6 +38,14 @@ const image = {
     }),
   }),
   isSharedWith,
+  leadIn: ({ status }, { title, ends }) =>
+    /(update|remove)Member/.test(title)
+      ? ['image addMember']
+      : ends
+        ? ['image updateImage']
+        : status === 'queued' && /activate/.test(title)
+          ? ['image uploadImage']
+          : [],
   refs: { $shelved: ['server', 'cascade'] },
   ignored: [
     'locations',
@@ -95,7 +103,7 @@ const actions = {
     const shows = turn.some({
       name: turn.name(),
       visibility,
-      protected: random.chance(0.3),
+      protected: !doc.protected,
       min_ram: random.pick([0, 0, 200]),
     });
     const [color, value] = [random.pick(colors), turn.name()];
@@ -142,12 +150,12 @@ const actions = {
     refused: status,
     shows: { members: { ...others, [other.id]: 'pending' } },
   })),
-  updateMember: member(({ other, random }, old, others) => {
-    const status = random.pick(['accepted', 'rejected']);
+  updateMember: member(({ tenant, other, random }, old, others) => {
+    const [status, isOwner] = [random.pick(['accepted', 'rejected']), random.chance(0.3)];
     return {
-      by: other.caller,
+      by: (isOwner ? tenant : other).caller,
       body: { status },
-      refused: !old,
+      refused: !old || isOwner,
       shows: { members: { ...others, [other.id]: status } },
     };
   }),

@@ -35,7 +35,10 @@ const addPoint = (model, doc, { id, kind, takenAt }) => {
     $isRootOf: volume.$isRootOf,
     $transfers: volume.$transfers,
   }));
-  const facts = doc.$kind === 'server' ? { image, hardware } : { bootable, volume_image_metadata };
+  const facts =
+    doc.$kind === 'server'
+      ? { image, hardware, key_name: doc.key_name }
+      : { bootable, volume_image_metadata };
   doc.$points = { ...doc.$points, [id]: { $data, facts, volumes, flavor, status, size, takenAt } };
   setPoints(doc, [...doc.timeline.points, { id, kind, isLocked: false }]);
 };

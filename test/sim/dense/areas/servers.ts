@@ -269,8 +269,10 @@ const quotas = quotaArea(
 );
 
 /** The tenant's own view of its quotas. */
-const checkLimits = async ({ model, tenant, random, judge }) => {
+const checkLimits = async (turn) => {
+  const { model, tenant, random, judge } = turn;
   if (!random.chance(0.2)) return;
+  await turn.observer.settle(turn, [model.get('computeQuota', tenant.id)]);
   const { limits, used } = model.get('computeQuota', tenant.id);
   const wanted = {
     maxTotalInstances: limits.instances,

@@ -43,6 +43,7 @@ export const kinds = {
   }),
   backup: cinder('backups', 'os-backup-project-attr:project_id', {
     max: 3,
+    weight: 2,
     filters: ['name', 'status', 'volume_id'],
     refs: { $parent: ['backup', 'refuse'] },
     derived: { has_dependent_backups: ({ id }, model) => model.where('backup', '$parent', id).length > 0 },

@@ -42,11 +42,10 @@ export const actOnVolume = (name: string, from: string, plan, more?: Partial<Act
 ];
 
 const volumeActions = Object.fromEntries([
-  actOnVolume(
-    'os-extend',
-    withData,
-    (_turn, { size }) => size < 4 && { value: { new_size: size + 1 }, shows: { size: size + 1 } },
-  ),
+  actOnVolume('os-extend', withData, ({ random }, { size }) => {
+    const wanted = size + random.pick([1, 1, 0, -1]);
+    return wanted < 5 && { value: { new_size: wanted }, refused: wanted <= size, shows: { size: wanted } };
+  }),
   actOnVolume(
     'revert',
     'available',
