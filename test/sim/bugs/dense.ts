@@ -62,7 +62,7 @@ export const denseBugs: Record<string, Bug> = {
     focus: {
       ...short,
       operations: 40,
-      actions: /compute createServer|startBackupRuns/,
+      actions: /compute updateServer$/,
       faults: ['disks away'],
     },
     seen: /the project does not say/,

@@ -109,8 +109,11 @@ const loseHost = async (turn) => {
 
 /** The hypervisor cannot copy local disks during a backup. */
 const loseDisks = async (turn) => {
-  const { cloud } = turn;
+  const { cloud, model, reach } = turn;
+  if (localServers(turn).length === 0)
+    await turn.take(reach.named('compute createServer'), model.get('flavor', 'local'), true);
   const [server] = localServers(turn);
+  if (!server) return;
   const { ailments } = cloud.site.boxes.find(({ name }) => name === server[hostField]);
   ailments.areDisksAway = true;
   const checkReaders = await backUpWithout(turn, server);
@@ -140,7 +143,7 @@ export const faults = {
     isPossible: ({ cloud, model }) =>
       cloud.site.isRedundant && model.all('service').every(({ status }) => status === 'enabled'),
   },
-  'disks away': { inject: loseDisks, isPossible: (turn) => hasTarget(turn) && localServers(turn).length > 0 },
+  'disks away': { inject: loseDisks, isPossible: hasTarget },
 };
 
 /** Each host lists just its own servers, for its maintenance and for a failover. */

@@ -102,7 +102,9 @@ export const create = (turn) => {
   const { model, random, tenant, isPreparing } = turn;
   const isPlain = (share) => isPreparing || random.chance(share);
   const [flavor, image] = [
-    isPlain(0.5) ? model.get('flavor', isPlain(0.6) ? 'small' : 'local') : turn.use('flavor'),
+    isPlain(0.5)
+      ? model.get('flavor', isPlain(0.6) && turn.favourite?.id !== 'local' ? 'small' : 'local')
+      : turn.use('flavor'),
     turn.use('image', isBootable),
   ];
   const port = !isPlain(0.7) && turn.pick('port', isFree);
