@@ -3,6 +3,7 @@ import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import { pollUntil } from '../../proto/client/wait.ts';
 import { findingsIn } from '../../proto/finding.ts';
+import { replicationText } from '../../proto/replication-text.ts';
 import { type RestoreOptions, restoreOptions, restoreRequest } from '../backup/restore-options.ts';
 import { usesDevCluster } from '../cloud/clouds.ts';
 import { defaultDevData } from '../cloud/nearby-dev.ts';
@@ -13,7 +14,7 @@ import { tryPublicBridge } from '../dev/public-network.ts';
 import { devClusterIn, ensureRehearsal, hostNamed, openRehearsal, type Rehearsal } from '../dev/rehearsal.ts';
 import { followOnceUp, requireWholeRestore, restoreRehearsal } from '../dev/restore.ts';
 import { bringUp } from '../dev/up.ts';
-import { healthOf, statusOf } from '../dev/watch.ts';
+import { healthOf, replicasOf, statusOf } from '../dev/watch.ts';
 import { printList } from '../output.ts';
 import { settingsOf } from './options.ts';
 
@@ -37,9 +38,12 @@ const welcome = async (rehearsal: Rehearsal): Promise<void> => {
   const data = isDefaultCloud(rehearsal) ? '' : ` --data ${rehearsal.directory}`;
   const health = await healthOf(rehearsal);
   const restore = health ? findingsIn(health).filter(({ code }) => code.startsWith('RESTORE_')) : [];
-  const state = restore.length > 0 ? 'with data still in the backup' : 'everything fully replicated';
+  const replicas = await replicasOf(rehearsal);
+  const hosts = rehearsal.hosts.length === 1 ? '1 host' : `${rehearsal.hosts.length} hosts`;
+  const state =
+    restore.length > 0 ? 'Some data is still in the backup.' : replicas && replicationText(replicas);
   say('');
-  say(`shoal is up: ${rehearsal.hosts.length} hosts, ${state}.`);
+  say(`shoal is up: ${hosts}. ${state ?? 'No host answers now.'}`);
   for (const { text } of restore) say(`  ${text}`);
   for (const host of rehearsal.hosts) say(`  ${host.name}  API and panel ${host.apiUrl}/  S3 ${host.s3Url}`);
   const [first] = rehearsal.hosts;

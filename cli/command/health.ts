@@ -3,8 +3,9 @@
 import type { Command } from 'commander';
 import { hasCode } from '../../proto/error.ts';
 import { findingsIn } from '../../proto/finding.ts';
+import { replicationText, safeReplicasMin } from '../../proto/replication-text.ts';
 import type { Health } from '../../proto/rest/cluster/upkeep.ts';
-import { bytes, type Format, printOne } from '../output.ts';
+import { bytes, printOne } from '../output.ts';
 import { type Wait, waitOption, waitUntil } from '../wait.ts';
 import { online, settingsOf } from './options.ts';
 
@@ -14,29 +15,18 @@ const neverAwaited = /^(BACKUP_(PENDING|PAUSED|MISSING|BUCKET_UNMATCHED)$|GUESTS
 const ignoredWhileUpgrading =
   /^((HOST_NOT_UPGRADED|VOTERS_NOT_SPREAD|CAPACITY_EXCEEDED)$|ZONE_|BACKUP_|GUESTS_WAIT_)/;
 
-const healthText = ({
-  status,
-  hosts,
-  layout,
-  findings,
-  advice = [],
-  bytesToFree,
-  metadataBytes,
-}: Health): string => {
+const healthText = (health: Health, replicas = safeReplicasMin): string => {
+  const { status, hosts, layout, findings, advice = [], bytesToFree, metadataBytes } = health;
   const state = `${layout.settled ? 'settled' : 'settling'}${layout.paused ? ', paused' : ''}`;
   const summary = `${status}: ${hosts.alive} of ${hosts.total} hosts alive, layout ${layout.newest} ${state}`;
   const waiting = bytesToFree ? `, ${bytes(bytesToFree)} of deleted data to free` : '';
   const metadata = metadataBytes ? `, ${bytes(metadataBytes)} of metadata and small objects` : '';
   return [
     summary + metadata + waiting,
+    ...(replicas < safeReplicasMin ? [replicationText(replicas)] : []),
     ...findings,
     ...advice.map(({ text, nextStep }) => `Advice: ${text}. ${nextStep}`),
   ].join('\n  ');
-};
-
-const printHealth = (format: Format, health: Health): void => {
-  if (format === 'json') printOne(format, health);
-  else process.stdout.write(`${healthText(health)}\n`);
 };
 
 /** The exit statuses of `--check`, which are those of a Nagios plugin. */
@@ -55,9 +45,7 @@ interface HealthOptions {
 }
 
 export const healthCommands = (program: Command): void => {
-  online(
-    program.command('health').description('show whether all hosts are up and all data is fully replicated'),
-  )
+  online(program.command('health').description('show whether all hosts are up and all data has its replicas'))
     .addOption(
       waitOption('health is green, but for busy hosts and backups that are paused or yet to be made'),
     )
@@ -66,9 +54,13 @@ export const healthCommands = (program: Command): void => {
     .action(async ({ wait, upgrading, check }: HealthOptions, command: Command) => {
       const { operator, format } = settingsOf(command);
       const ask = async (): Promise<Health> => (await operator.call('GET /health')).health;
-      const report = (health: Health): undefined => {
+      const report = async (health: Health): Promise<undefined> => {
         if (check) process.exitCode = checkStatuses[health.status];
-        printHealth(format, health);
+        if (format === 'json') return void printOne(format, health);
+        // With more hosts, too few replicas are a finding.
+        const isSmall = health.status === 'green' && health.hosts.total < safeReplicasMin;
+        const replicas = isSmall ? (await operator.call('GET /layout')).layout.replicas : undefined;
+        process.stdout.write(`${healthText(health, replicas)}\n`);
       };
       if (wait === undefined) return report(await ask());
       const ignored = upgrading ? ignoredWhileUpgrading : neverAwaited;
@@ -80,7 +72,7 @@ export const healthCommands = (program: Command): void => {
         return pending.code.startsWith('BACKUP_') ? `${pending.text}. ${pending.nextStep}` : pending.text;
       }).catch(async (error: unknown) => {
         if (!check || !hasCode(error, 'TIMEOUT')) throw error;
-        report(await ask());
+        await report(await ask());
       });
     });
 };

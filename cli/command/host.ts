@@ -34,7 +34,9 @@ const removeHost = async (
     host,
     query: { force: force && 'true', abandonServers: abandonServers && 'true' },
   });
-  process.stderr.write(`${host} is removed. "shoal health" is green when all data is fully replicated.\n`);
+  process.stderr.write(
+    `${host} is removed. "shoal health" is green once the other hosts have copied its data.\n`,
+  );
   if (!force) sayRemovalCosts(before?.host);
 };
 

@@ -108,7 +108,10 @@ export const statusOf = async (rehearsal: Rehearsal): Promise<HostStatus[]> => {
 export const healthOf = async (rehearsal: Rehearsal): Promise<Health | undefined> =>
   (await ask(rehearsal, (client) => client.cluster.call('GET /health')))?.health;
 
-/** Resolves when every host is alive, in the layout, and everything is fully replicated; says what is missing when that takes long. */
+export const replicasOf = async (rehearsal: Rehearsal): Promise<number | undefined> =>
+  (await ask(rehearsal, (client) => client.cluster.call('GET /layout')))?.layout.replicas;
+
+/** Resolves when every host is alive, in the layout, and all data has its replicas; says what is missing when that takes long. */
 export const waitUntilHealthy = async (rehearsal: Rehearsal, say: (line: string) => void): Promise<void> => {
   const wanted = rehearsal.hosts.length;
   const start = Date.now();

@@ -34,6 +34,18 @@ test('health: only --check turns the colour into the exit status, and an error h
   );
 });
 
+test('health: green says what one or two copies do not survive', async (t) => {
+  const secondLine = async (total) => {
+    const health = { status: 'green', findings: [], hosts: { total }, layout: {} };
+    return (await shoal(t, 'health', { health, layout: { replicas: total } })).out.split('\n')[1];
+  };
+  t.deepEqual(await Promise.all([1, 2, 3].map(secondLine)), [
+    '  Data has only one copy, and is lost with its host.',
+    '  Data has two copies, but requests fail while either of their hosts is down.',
+    '',
+  ]);
+});
+
 test('health --wait waits for a failed backup, but not for a paused target', async (t) => {
   const waitWith = (code) =>
     shoal(t, 'health --wait 0', {

@@ -22,7 +22,7 @@ const FindingRecord = Type.Object({
 });
 
 export const Health = Type.Object({
-  /** green: everything is fully replicated; yellow: it works, something heals or is missing; red: some rows have no quorum. */
+  /** green: all data has the replicas that the hosts allow; yellow: it works, something heals or is missing; red: some rows have no quorum. */
   status: Type.Union([Type.Literal('green'), Type.Literal('yellow'), Type.Literal('red')]),
   /** One sentence a finding, the worst first; empty when green. */
   findings: Type.Array(Type.String()),

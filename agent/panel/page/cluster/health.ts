@@ -1,5 +1,6 @@
 /** The health of the cluster: what is wrong, and what to do about it. */
 import { type Finding, findingsIn } from '../../../../proto/finding.ts';
+import { replicationText } from '../../../../proto/replication-text.ts';
 import type { Health } from '../../../../proto/rest/cluster/upkeep.ts';
 import { cluster } from '../api.ts';
 import { count, plural } from '../ui/format.ts';
@@ -10,13 +11,19 @@ import { page } from '../ui/page.ts';
 import { banner, link, tile, whenLoaded } from '../ui/parts.ts';
 import { idPattern, type Known, useNames } from './event-names.ts';
 
-const showHealth = (): Promise<Health> => cluster.call('GET /health').then(({ health }) => health);
-
 const summaries = {
-  green: ['good', 'The cluster is healthy.', 'All data is fully replicated.'],
   yellow: ['warning', 'The cluster works, but needs attention.', 'All data can be read and written.'],
   red: ['bad', 'Some data has lost its quorum.', 'Requests for it fail until enough hosts are back.'],
 } as const;
+
+type Summary = readonly [tone: 'good' | 'warning' | 'bad', title: string, text: string];
+
+const showHealth = async (): Promise<Health & { readonly summary: Summary }> => {
+  const { health } = await cluster.call('GET /health');
+  if (health.status !== 'green') return { ...health, summary: summaries[health.status] };
+  const { layout } = await cluster.call('GET /layout');
+  return { ...health, summary: ['good', 'The cluster is healthy.', replicationText(layout.replicas)] };
+};
 
 const severities = { critical: 'Critical', warning: 'Warning', info: 'Info' } as const;
 
@@ -53,8 +60,8 @@ export const HealthNotice = (): Children => {
   const live = useLive(showHealth, { periodMs: 10_000 });
   const worst = live.value?.findings.slice(0, findingsShownMax) ?? [];
   const names = useFindingNames(worst);
-  return whenLoaded(live, ({ status, findings }) => {
-    const [tone, title, text] = summaries[status];
+  return whenLoaded(live, ({ summary, findings }) => {
+    const [tone, title, text] = summary;
     return banner(
       tone,
       html`<strong>${title}</strong> ${worst.length === 0 ? text : link(`See ${plural(findings.length, 'finding')}`, 'health')}
@@ -69,7 +76,7 @@ export const HealthPage = (): Children => {
   return page(
     { title: 'Health' },
     whenLoaded(live, (health) => {
-      const [tone, title, text] = summaries[health.status];
+      const [tone, title, text] = health.summary;
       return [
         banner(tone, html`<strong>${title}</strong> ${text}`),
         html`<div class="tiles">
