@@ -41,7 +41,9 @@ export const fakeNetwork = (
     }),
     openGuestServices: () => ({
       follow: async () => {},
-      serveMetadata: nothing,
+      serveMetadata(handler) {
+        kernel.metadata = handler;
+      },
       probe: async () => true,
       close: nothing,
     }),

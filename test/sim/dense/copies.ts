@@ -5,7 +5,7 @@ import { admin } from '../whole/site.ts';
 import { cluster, compute, identity, network, volume } from '../whole/tenants.ts';
 import { currentOf } from './areas/buckets.ts';
 import { object as objectKind } from './areas/object-model.ts';
-import { differs } from './compare.ts';
+import { any, differs } from './compare.ts';
 import { visitExport, visitGuest } from './disks.ts';
 import type { Doc } from './model.ts';
 import { eventually } from './observer.ts';
@@ -51,8 +51,8 @@ export const untilEnded = ({ cloud, read }, { restore: { id } }) =>
 
 /** By the kind of a restore's item: the model's kind, and the fields that a copy has of its original. */
 const copied = {
-  server: ['server', 'metadata description tags key_name flavor'],
-  volume: ['volume', 'size description bootable'],
+  server: ['server', 'metadata description tags key_name flavor OS-DCF:diskConfig OS-EXT-SRV-ATTR:user_data'],
+  volume: ['volume', 'size description bootable volume_image_metadata'],
   network: ['network', 'name description mtu port_security_enabled admin_state_up'],
   router: ['router', 'name description routes admin_state_up'],
   'security group': ['securityGroup', 'name'],
@@ -60,13 +60,13 @@ const copied = {
   image: ['image', 'name checksum min_ram'],
 };
 
-const showCopy = async ({ model, read }, kind: string, id: string) => {
+export const showCopy = async ({ model, read }, kind: string, id: string) => {
   const { path, normalize = (same) => same } = model.kinds[kind];
   const answer = await read(`${path}/${id}`);
   return answer && normalize(answer.id ? answer : Object.values(answer)[0]);
 };
 
-const remove = (turn, path: string): Promise<void> =>
+export const remove = (turn, path: string): Promise<void> =>
   eventually(turn, async () => {
     const answer = await turn.cloud.site.call(admin, 'DELETE', path);
     return answer.status !== 404 && `the copy ${path} is not deleted: ${answer.text}`;
@@ -83,15 +83,29 @@ const checkServer = async (turn, original, id: string, volumes) => {
       copy,
     );
   });
+  const { hardware } = await turn.read(`${compute}/servers/${id}/shoal-hardware`);
+  turn.judge(differs(`the hardware of the copy of ${original.id}`, original.hardware, hardware));
   const attached = [];
-  for (const { id } of copy['os-extended-volumes:volumes_attached'])
-    attached.push({
-      ...(await showCopy(turn, 'volume', id)),
-      $kind: 'volume',
-      $data: volumes.get(id)?.$data,
-    });
+  for (const { id, delete_on_termination } of copy['os-extended-volumes:volumes_attached']) {
+    const [found, { $data, $goesWithServer, metadata }] = [
+      await showCopy(turn, 'volume', id),
+      volumes.get(id),
+    ];
+    const wanted = {
+      delete_on_termination: Boolean($goesWithServer),
+      readonly: metadata.readonly === 'True',
+    };
+    turn.judge(
+      differs(`the copy ${id}`, wanted, {
+        delete_on_termination,
+        readonly: found.metadata.readonly === 'True',
+      }),
+    );
+    attached.push({ ...found, $kind: 'volume', $data });
+  }
+  const { $file, $data = $file ? { first: $file } : undefined, $scratch } = original;
   if (copy.status === 'ACTIVE' && isUp)
-    await visitGuest(turn, { ...copy, $kind: 'server', $data: original.$data }, attached);
+    await visitGuest(turn, { ...copy, $kind: 'server', $data, $scratch }, attached);
   return attached;
 };
 
@@ -154,7 +168,7 @@ export const checkCopies = async (turn, saved: Saved, restore, wanted: Doc[]): P
     made.filter(({ kind }) => kind === 'volume').map((item) => [item.newId, originalOf(item)]),
   );
   for (const item of made.filter(({ id }) => wanted.some((doc) => doc.id === id))) {
-    const [[kind, fields], original] = [copied[item.kind], originalOf(item)];
+    const [[kind, fields], original] = [copied[item.kind], wanted.find(({ id }) => id === item.id)];
     const copy = await showCopy(turn, kind, item.newId);
     judge(
       differs(
@@ -186,7 +200,24 @@ export const checkCopies = async (turn, saved: Saved, restore, wanted: Doc[]): P
         item.notes.every(isRevivedNote) &&
           differs(`the number of ports of the copy of ${item.id}`, count, ports.length),
       );
+      const accessOf = (port) => ({
+        isSecured: port.port_security_enabled,
+        groups: port.security_groups.length,
+      });
+      const originals = saved.port.filter(({ device_id }) => device_id === item.id);
+      judge(
+        item.notes.every(isRevivedNote) &&
+          differs(`the ports of the copy of ${item.id}`, originals.map(accessOf), ports.map(accessOf)),
+      );
     }
+    if (kind === 'volume')
+      judge(
+        differs(
+          `the metadata of the copy of ${item.id}`,
+          { ...original.metadata, readonly: any },
+          copy.metadata,
+        ),
+      );
     if (kind === 'volume' && hasSnapshots) await checkSnapshots(turn, saved, original, copy);
     if (kind === 'volume' && copy.status === 'available' && copy.metadata.readonly !== 'True')
       await visitExport(turn, { ...copy, $kind: kind, $data: original.$data });

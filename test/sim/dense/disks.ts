@@ -36,24 +36,45 @@ const visit = async (turn, doc: Doc, device, mayWrite: boolean): Promise<void> =
 export const volumesOf = (model, { id }): Doc[] =>
   model.all('volume', ({ attachments }) => attachments?.[0]?.server_id === id);
 
+export const rootVolumeOf = (model, server) =>
+  volumesOf(model, server).find(({ $isRootOf }) => $isRootOf === server.id);
+
+/** Of a machine that is not rescued: its root disk, if that is no volume, its ephemeral disk and its swap disk. */
+export const ownDisksOf = ({ disks }) => disks.filter(({ serial, isOnBootBus }) => !serial || isOnBootBus);
+
+/** An image in the format qcow2 has the sectors as they are. */
+export const checkImage = async ({ read, judge }, id: string, data = {}): Promise<void> => {
+  const text = await read(`/image/v2/images/${id}/file`);
+  for (const sector of Object.values(data))
+    judge(!text.includes(sector) && `image ${id} lacks the data ${sector}`);
+};
+
 /** The disk that the guest knows by this name. */
 export const diskAt = ({ disks, diskNames }, device: string) =>
   disks.find(({ id }) => diskNames[id] === device);
 
 export const visitGuest = async (turn, server: Doc, volumes: Doc[]): Promise<void> => {
   const box = hostOf(turn.cloud, server.id);
-  const { definition } = box.machines.get(server.id);
+  const { definition, files } = box.machines.get(server.id);
   const uses = volumes.map((volume) => [volume, diskAt(definition, volume.attachments[0].$device)]);
-  for (const [doc, { id, source }] of server.image ? [[server, definition.disks[0]], ...uses] : uses) {
+  const scratch = { id: server.id, $kind: 'the ephemeral disk of server', $data: server.$scratch };
+  const own = [server.image && server, server.flavor.ephemeral > 0 && scratch].filter(Boolean);
+  for (const [doc, { id, source }] of [
+    ...own.map((each, at) => [each, ownDisksOf(definition)[at]]),
+    ...uses,
+  ]) {
     if (source.kind !== 'nbd') {
-      // The modelled hypervisor keeps no sectors of local disks.
-      doc.$data = undefined;
+      // The modelled hypervisor keeps one text for a local disk.
+      turn.judge(differs(`the local disk of server ${doc.id}`, doc.$file ?? any, files[id]));
+      files[id] = turn.name();
+      Object.assign(doc, { $data: undefined, $checked: undefined, $file: files[id] });
       continue;
     }
     const deviceOf = () => box.devices().get(socketOf(server.id, id));
     await eventually(turn, () => !deviceOf() && `no disk process serves ${doc.$kind} ${doc.id} to its guest`);
     await visit(turn, doc, deviceOf(), !source.isReadOnly);
   }
+  server.$scratch = scratch.$data;
 };
 
 export const visitExport = (turn, volume: Doc): Promise<void> =>

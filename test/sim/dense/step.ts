@@ -10,6 +10,7 @@ import type { Doc } from './model.ts';
 import { isNearQuota } from './quotas.ts';
 import { checkReads } from './reads.ts';
 import { changingCalls, send } from './routes.ts';
+import { sendWrong } from './wrong.ts';
 
 /** How often an id is another project's or of something deleted, the caller may only read, and a request is sent although the model expects a refusal. */
 const [alienShare, readerShare, refusedShare] = [0.06, 0.02, 0.7];
@@ -152,6 +153,8 @@ export const step = async (turn, focus?: Doc): Promise<{ doc?: Doc } | undefined
   const ids = plan.ids ?? [...(doc?.$path ?? (doc ? [doc.id] : [])), plan.at];
   const request = JSON.stringify([doc?.status, plan.query, plan.headers, plan.body]);
   cloud.operations++;
+  if (!turn.alien && !asReader && !plan.refused && !turn.isPreparing)
+    await sendWrong(turn, caller, ids, plan, doc);
   const answer = await send(turn, caller, ids, plan);
   const reason =
     (turn.alien &&

@@ -1,8 +1,8 @@
 /** What servers are made from and placed by: flavors, key pairs, server groups, aggregates and the hosts' services. */
 import { compute as api } from '../../whole/tenants.ts';
 import { type Area, dictionaryActions, inApi, record, unsupported, update } from '../action.ts';
-import { any, idsOf, without } from '../compare.ts';
-import { hostField } from './server-states.ts';
+import { differs, idsOf, without } from '../compare.ts';
+import { ephemeralField, hostField } from './server-states.ts';
 
 const isPublic = 'os-flavor-access:is_public';
 const publicKey = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl';
@@ -50,6 +50,9 @@ const flavors = {
         ram: random.pick([128, 192]),
         vcpus: 1 + random.int(2),
         disk: 1 + random.int(2),
+        swap: random.pick([0, 0, 8, 16]),
+        [ephemeralField]: random.pick([0, 0, 1]),
+        description: name(),
         [isPublic]: random.chance(0.6),
       },
     }),
@@ -59,7 +62,10 @@ const flavors = {
   setExtraSpecs: update('flavor', undefined, (turn, { extra_specs }) => {
     const more = {
       'shoal:root_disk': 'replicated',
-      'quota:disk_total_iops_sec': String(100 + turn.number()),
+      ...turn.some({
+        'quota:disk_total_iops_sec': String(100 + turn.number()),
+        'quota:cpu_shares': String(100 + turn.number()),
+      }),
     };
     return { body: { extra_specs: more }, shows: { extra_specs: { ...extra_specs, ...more } } };
   }),
@@ -76,9 +82,9 @@ const flavors = {
 
 const changeAggregate = (turn, { hosts, metadata }) => {
   const { name: host } = turn.random.pick(turn.cloud.site.boxes);
-  const label = turn.name();
-  if (turn.flag())
-    return { body: { set_metadata: { metadata: { label } } }, shows: { metadata: { ...metadata, label } } };
+  const [key, value] = [turn.random.pick(['red', 'green']), turn.random.chance(0.7) ? turn.name() : null];
+  const shows = { metadata: { ...metadata, [key]: value ?? undefined } };
+  if (turn.flag()) return { body: { set_metadata: { metadata: { [key]: value } } }, shows };
   return hosts.includes(host)
     ? { body: { remove_host: { host } }, shows: { hosts: without(hosts, host) } }
     : { body: { add_host: { host } }, shows: { hosts: [...hosts, host] } };
@@ -86,24 +92,46 @@ const changeAggregate = (turn, { hosts, metadata }) => {
 
 /** Only one host of three is disabled at a time, and none that a group needs. */
 const updateService = {
-  plan({ model, random }) {
+  plan({ model, random, name }) {
     const services = model.all('service');
     const service = services.find(({ status }) => status === 'disabled') ?? random.pick(services);
     const isDisabling =
       service.status === 'enabled' && services.length === 3 && model.all('serverGroup').length === 0;
     const status = isDisabling ? 'disabled' : 'enabled';
+    const disabled_reason = isDisabling ? name() : null;
     const $keeps =
       isDisabling &&
       idsOf(model.all('server', (each) => [each[hostField], each.$before?.host].includes(service.host)));
     return {
       ids: [service.id],
-      body: { status },
-      effect: () => Object.assign(service, { status, disabled_reason: any, $keeps }),
+      body: { status, ...(isDisabling && { disabled_reason }) },
+      effect: () => Object.assign(service, { status, disabled_reason, $keeps }),
     };
   },
 };
 
+const policies = [
+  ...['affinity', 'anti-affinity', 'soft-anti-affinity'].map((policy) => ({ policy })),
+  { policy: 'anti-affinity', rules: { max_server_per_host: 2 } },
+];
+
+/** What a tenant is shown. */
+const checkLists = async ({ model, tenant, other, random, judge }) => {
+  if (!random.chance(0.4)) return;
+  const [minRam, minDisk] = [random.pick([0, 128, 192]), random.int(3)];
+  const { flavors } = await tenant.read(`${api}/flavors?is_public=none&minRam=${minRam}&minDisk=${minDisk}`);
+  const fits = (doc) => kinds.flavor.isSharedWith(doc, tenant.id) && doc.ram >= minRam && doc.disk >= minDisk;
+  const listed = flavors.filter((doc) => !kinds.flavor.omits(doc));
+  judge(differs('the list of flavors', idsOf(model.all('flavor', fits)), idsOf(listed)));
+  const groups = idsOf(model.where('serverGroup', '$project', tenant.id));
+  const { server_groups } = await tenant.read(`${api}/os-server-groups?all_projects=true`);
+  judge(differs('the list of server groups', groups, idsOf(server_groups)));
+  for (const id of groups)
+    judge((await other.read(`${api}/os-server-groups/${id}`)) && `${other.name} reads ${id}`);
+};
+
 export const flavorsAndPlacement: Area = {
+  probe: checkLists,
   kinds,
   actions: inApi('compute ', {
     ...flavors,
@@ -117,7 +145,7 @@ export const flavorsAndPlacement: Area = {
     ...record('ServerGroup', 'serverGroup', 'server_group', {
       create: ({ name, random, model }) =>
         model.all('service').every(({ status }) => status === 'enabled') && {
-          fields: { name: name(), policy: random.pick(['affinity', 'anti-affinity']) },
+          fields: { name: name(), ...random.pick(policies) },
         },
     }),
     ...record('Aggregate', 'aggregate', 'aggregate', {

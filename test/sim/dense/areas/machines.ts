@@ -1,8 +1,8 @@
 /** What the hypervisors were told: each server has one machine, on the host that it shows, with just its memory, disks and ports. */
-import { GiB } from '../../../../proto/units.ts';
+import { GiB, MiB } from '../../../../proto/units.ts';
 import { powerOn } from '../../../fake/hypervisor.ts';
 import { any, differs } from '../compare.ts';
-import { diskAt, volumesOf } from '../disks.ts';
+import { diskAt, ownDisksOf, volumesOf } from '../disks.ts';
 import { hostField, portsOf } from './server-states.ts';
 
 const isOff = (power) => [undefined, 'stopped', 'off'].includes(power);
@@ -20,12 +20,18 @@ export const isLocal = ({ site }, { id }): boolean =>
     machines.get(id)?.definition?.disks.some(({ source }) => source.kind !== 'nbd'),
   );
 
-const iopsOf = (model, volume) =>
-  model.get('qos', model.get('volumeType', volume.volume_type_id)?.qos_specs_id)?.specs.total_iops_sec;
+const iopsOf = (model, { size, volume_type_id }) => {
+  const { specs = {} } = model.get('qos', model.get('volumeType', volume_type_id)?.qos_specs_id) ?? {};
+  return specs.total_iops_sec_per_gb ? specs.total_iops_sec_per_gb * size : specs.total_iops_sec;
+};
 
 function* devicesMatch(model, server, definition) {
   const { flavor, hardware, id } = server;
   const volumes = volumesOf(model, server);
+  const ownSizes = [server.image && flavor.disk * GiB, flavor.ephemeral * GiB, flavor.swap * MiB].filter(
+    Boolean,
+  );
+  const shares = Number(flavor.extra_specs['quota:cpu_shares']);
   const limitOf = (disk) =>
     String(Object.values(definition.diskLimits?.[disk?.id] ?? {}).flatMap((each) => each?.rate ?? each)[0]);
   yield differs(
@@ -33,21 +39,28 @@ function* devicesMatch(model, server, definition) {
     {
       vcpus: flavor.vcpus,
       memoryMiB: flavor.ram,
+      cpuLimits: shares ? { shares } : undefined,
       nics: portsOf(model, server).map((port) => ({
         id: port.id,
         macAddress: port.mac_address,
         link: { networkId: port.network_id },
       })),
-      diskCount: volumes.length + (server.image ? 1 : 0) + (server.status === 'RESCUE' ? 1 : 0),
+      diskCount: volumes.length + ownSizes.length + (server.status === 'RESCUE' ? 1 : 0),
       // A rescue has the hardware of its image.
       ...(server.status !== 'RESCUE' && {
         firmware: hardware.firmware,
+        tpm: hardware.tpm,
+        sizes: ownSizes.join(),
         chipset: hardware.machine_type,
         nicModel: hardware.nic_model,
       }),
     },
     {
       firmware: 'bios',
+      tpm: false,
+      sizes: ownDisksOf(definition)
+        .map(({ source }) => source.sizeBytes)
+        .join(),
       chipset: 'pc',
       nicModel: 'virtio',
       ...definition.hardware,
@@ -107,10 +120,14 @@ export function* machinesMatch(model, { cloud }) {
   for (const box of boxes)
     for (const id of box.machines.keys())
       yield !model.get('server', id) && `${box.name} has a machine of no server, ${id}`;
-  for (const { id, policy } of model.all('serverGroup')) {
+  for (const { id, policy, rules } of model.all('serverGroup')) {
     const hosts = model.where('server', '$group', id).flatMap((server) => server[hostField] ?? []);
-    const count = { affinity: Math.min(1, hosts.length), 'anti-affinity': hosts.length }[policy];
-    yield new Set(hosts).size !== count && `the members of the ${policy} group ${id} are on ${hosts}`;
+    const perHost = Object.values(Object.groupBy(hosts, String)).map(({ length }) => length);
+    const isBroken = {
+      affinity: perHost.length > 1,
+      'anti-affinity': Math.max(...perHost) > (rules.max_server_per_host ?? 1),
+    }[policy];
+    yield isBroken && `the members of the ${policy} group ${id} are on ${hosts}`;
   }
 }
 

@@ -1,10 +1,13 @@
 /** Restore points. The model keeps what each holds in `$points` of its server or volume. */
+import { hourMs } from '../../../../proto/units.ts';
 import { cluster } from '../../whole/tenants.ts';
 import { type Area, inApi, on, update } from '../action.ts';
-import { any, idsOf, like } from '../compare.ts';
+import { any, differs, idsOf, like } from '../compare.ts';
 import { volumesOf } from '../disks.ts';
+import { clockOf } from '../routes.ts';
 import { isLocal } from './machines.ts';
-import { bootsIfOn, isIn, isLockedOut, portsOf } from './server-states.ts';
+import { attribute, bootsIfOn, isIn, isLockedOut, portsOf } from './server-states.ts';
+import { checkGuest } from './server-views.ts';
 
 /** The policy, and the points that no schedule has taken. */
 export const pointsAt =
@@ -26,6 +29,17 @@ export const pointsAt =
 const pointsMax = 4;
 const setPoints = (doc, points) => Object.assign(doc, { timeline: { ...doc.timeline, points } });
 
+/** What a copy has of its original, although a rewind leaves it as it is. */
+const labelsOf = (doc) =>
+  doc.$kind === 'server'
+    ? Object.fromEntries(
+        ['metadata', 'description', 'tags', 'OS-DCF:diskConfig', attribute('user_data')].map((field) => [
+          field,
+          doc[field],
+        ]),
+      )
+    : { description: doc.description, metadata: { ...doc.metadata, readonly: any } };
+
 const addPoint = (model, doc, { id, kind, takenAt }) => {
   const { $data, image, hardware, flavor, status, bootable, volume_image_metadata, size } = doc;
   const volumes = volumesOf(model, doc).map((volume) => ({
@@ -34,12 +48,16 @@ const addPoint = (model, doc, { id, kind, takenAt }) => {
     $data: volume.$data,
     $isRootOf: volume.$isRootOf,
     $transfers: volume.$transfers,
+    shows: { size: volume.size, bootable: volume.bootable, $tag: volume.$tag, ...labelsOf(volume) },
   }));
   const facts =
     doc.$kind === 'server'
-      ? { image, hardware, key_name: doc.key_name }
+      ? { image, hardware, key_name: doc.key_name, $scratch: doc.$scratch }
       : { bootable, volume_image_metadata };
-  doc.$points = { ...doc.$points, [id]: { $data, facts, volumes, flavor, status, size, takenAt } };
+  doc.$points = {
+    ...doc.$points,
+    [id]: { $data, facts, volumes, flavor, status, size, takenAt, labels: labelsOf(doc) },
+  };
   setPoints(doc, [...doc.timeline.points, { id, kind, isLocked: false }]);
 };
 
@@ -69,27 +87,37 @@ const rewindServer = (turn, server, saved) => {
   );
 };
 
-const copyServer = (turn, server, saved, name) =>
+const copyServer = (turn, server, saved, name, { stopped, newInstance }) =>
   saved.volumes.every(
     ({ id, $transfers }) =>
       turn.model.get('volume', id)?.$project === server.$project &&
       turn.model.get('volume', id).$transfers === $transfers,
   ) &&
   isIn(saved, 'ACTIVE SHUTOFF') && {
+    body: { stopped, newInstance },
     may: /Volume type|flavor/i,
     effect({ id }) {
       const { model } = turn;
       model.add('server', {
         id,
         name,
-        status: saved.takenAt ? saved.status : (status) => isIn({ status }, 'ACTIVE SHUTOFF'),
+        ...saved.facts,
+        ...saved.labels,
+        ...(newInstance ? { [attribute('user_data')]: null } : { $uuid: server.$uuid ?? server.id }),
+        hardware: { ...saved.facts.hardware, boot_order: any },
+        status: stopped
+          ? 'SHUTOFF'
+          : saved.takenAt
+            ? saved.status
+            : (status) => isIn({ status }, 'ACTIVE SHUTOFF'),
         flavor: saved.flavor,
         locked: false,
         $data: saved.$data,
         $boots: { above: -1 },
       });
-      for (const { name, $data, $isRootOf } of saved.volumes)
+      for (const { name, $data, $isRootOf, shows } of saved.volumes)
         model.add('volume', {
+          ...shows,
           attachments: [like({ server_id: id })],
           name: (given) => given.includes(name ?? ''),
           $data,
@@ -98,8 +126,10 @@ const copyServer = (turn, server, saved, name) =>
         });
       model.open.add('port');
     },
-    after: async ({ id }) =>
-      portsOf(turn.model, { id }).map((port) => Object.assign(port, { $goesWithServer: true })),
+    async after({ id }) {
+      for (const port of portsOf(turn.model, { id })) port.$goesWithServer = true;
+      await checkGuest(turn, turn.model.get('server', id));
+    },
   };
 
 const rewindVolume = (_turn, volume, saved) => ({
@@ -107,10 +137,14 @@ const rewindVolume = (_turn, volume, saved) => ({
   effect: () => Object.assign(volume, saved.facts, { $data: saved.$data }),
 });
 
-const copyVolume = ({ model }, _volume, { facts, $data, size }, name) => ({
+const copyVolume = ({ model }, _volume, { facts, $data, size, labels }, name) => ({
   may: /Volume type/,
-  effect: ({ id }) => model.add('volume', { id, name, size, status: 'available', ...facts, $data }),
+  effect: ({ id }) =>
+    model.add('volume', { id, name, size, status: 'available', ...facts, ...labels, $data }),
 });
+
+const checkSpan = ({ judge }, from, to, hours: number): void =>
+  judge(differs(`the hours until ${to}`, hours, Math.round((new Date(to) - new Date(from)) / hourMs)));
 
 const actionsOn = (kind: string, noun: string, rewind, copy) => {
   const withPoint = (plan, more?) =>
@@ -134,7 +168,8 @@ const actionsOn = (kind: string, noun: string, rewind, copy) => {
       kind,
       (turn, doc) =>
         doc.timeline.points.length < pointsMax && {
-          body: {},
+          body: { keep: '5h' },
+          after: async (point) => checkSpan(turn, point.takenAt, point.expiresAt, 5),
           refused: isLocal(turn.cloud, doc) && doc.status !== 'RESCUE',
           may: isIn(doc, 'ACTIVE SHUTOFF PAUSED available in-use') ? undefined : /./,
           effect: (point) => addPoint(turn.model, doc, { ...point, kind: 'manual' }),
@@ -149,9 +184,17 @@ const actionsOn = (kind: string, noun: string, rewind, copy) => {
           doc.timeline.points.filter((each) => each !== point),
         ),
     })),
-    [`lock${noun}Point`]: withPoint(
-      (turn, doc, point) => !turn.alien && { body: { for: '1d' }, effect: locking(doc, point, true) },
-    ),
+    [`lock${noun}Point`]: withPoint((turn, doc, point) => {
+      const hours = turn.random.pick([6, 24]);
+      const after = async ({ lockedUntil }) => {
+        const saved = doc.$points[point.id];
+        // A lock is never shortened.
+        if (point.isLocked) turn.judge(lockedUntil < saved.lockedUntil && `the lock ends at ${lockedUntil}`);
+        else checkSpan(turn, new Date(clockOf(turn.cloud)), lockedUntil, hours);
+        saved.lockedUntil = lockedUntil;
+      };
+      return !turn.alien && { body: { for: `${hours}h` }, effect: locking(doc, point, true), after };
+    }),
     [`unlock${noun}Point`]: withPoint(
       (turn, doc, point) => !turn.alien && { effect: locking(doc, point, false) },
     ),
@@ -167,7 +210,15 @@ const actionsOn = (kind: string, noun: string, rewind, copy) => {
     [`rewind${noun}`]: withPoint(
       (turn, doc, { id }) => {
         const as = turn.random.chance(0.3) && turn.hasRoom(kind) && !turn.alien && turn.name();
-        const plan = as ? copy(turn, doc, doc.$points[id], as) : rewind(turn, doc, doc.$points[id]);
+        const plan = as
+          ? copy(
+              turn,
+              doc,
+              doc.$points[id],
+              as,
+              turn.some({ stopped: turn.flag(), newInstance: turn.flag() }),
+            )
+          : rewind(turn, doc, doc.$points[id]);
         return (
           plan && {
             ...plan,

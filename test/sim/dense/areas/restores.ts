@@ -22,7 +22,7 @@ import { isIn } from './server-states.ts';
 export const ownIn = (saved, project, ...kinds) =>
   kinds.flatMap((kind) => saved[kind].filter((doc) => doc.$project === project));
 export const isSound = (doc) => !['error', 'ERROR'].includes(doc.status);
-const isUnlimited = ({ model, tenant }) =>
+export const isUnlimited = ({ model, tenant }) =>
   ['computeQuota', 'volumeQuota', 'networkQuota', 'balancerQuota'].every((kind) => {
     const { limits, $defaults = limits } = model.get(kind, tenant.id);
     return !differs('', $defaults, limits);
@@ -52,17 +52,27 @@ export const restoreOne = (turn, backup, saved) => {
     ),
     1,
   );
-  const as = copyName(turn);
+  const [as, stopped] = [copyName(turn), kind === 'server' && random.chance(0.3)];
   return (
     doc &&
     isUnlimited(turn) && {
-      body: { kind, name: doc.id, backup: backup.id, as },
+      body: { kind, name: doc.id, backup: backup.id, as, stopped },
       refused: isForeign,
       may: /flavor/,
       async effect(json) {
         const restore = await untilEnded(turn, json);
+        const seen = [
+          await other.read(`${cluster}/restores/${restore.id}`),
+          await other.read(`${cluster}/restores`),
+        ];
+        turn.judge(JSON.stringify(seen).includes(restore.id) && `${other.name} is shown the restore`);
         if (restore.status === 'failed' && /flavor|type/.test(restore.error.message)) return;
-        await checkCopies(turn, saved, restore, kind === 'bucket' ? [] : [doc]);
+        await checkCopies(
+          turn,
+          saved,
+          restore,
+          kind === 'bucket' ? [] : [stopped ? { ...doc, status: 'SHUTOFF' } : doc],
+        );
         if (kind === 'bucket') await checkBucket(turn, saved, doc.id, tenant.id, as);
         await deleteCopies(turn, restore);
       },

@@ -2,13 +2,15 @@
 import { compute as api } from '../../whole/tenants.ts';
 import { newEntries } from '../action.ts';
 import { any, differs, like } from '../compare.ts';
-import { volumesOf } from '../disks.ts';
+import { blank, volumesOf } from '../disks.ts';
 import { tagQueries } from '../reads.ts';
 import { isBootable } from './images.ts';
 import { hasSubnet, isFree, newPort } from './network-model.ts';
 import { pointsAt } from './points.ts';
-import { flavorOf, leadIn, portsOf } from './server-states.ts';
-import { snapshotsOf } from './volume-model.ts';
+import { attribute, flavorOf, leadIn, portsOf } from './server-states.ts';
+import { tryPlacement } from './server-trials.ts';
+import { checkDrive, checkGuest } from './server-views.ts';
+import { contentOf, fromImage, snapshotsOf } from './volume-model.ts';
 
 const states = {
   ACTIVE: 'active',
@@ -49,9 +51,18 @@ export const server = {
   all: '/detail?all_tenants=1',
   weight: 3,
   leadIn,
-  filters: ['name', 'status'],
+  filters: ['name', 'status', 'user_id'],
   queries: (doc) => ({
     ...tagQueries,
+    [`uuid=${doc.id}`]: ({ id }) => id === doc.id,
+    'status=PAUSED&status=SHUTOFF': ({ status }) => ['PAUSED', 'SHUTOFF'].includes(status),
+    'changes-before=2001-01-01T00:00:00Z': () => false,
+    [`description=^${doc.description}$`]: ({ description }) => description && description === doc.description,
+    'flavor=large': ({ flavor }) => flavor.original_name === 'large',
+    'ip=.1$': ({ addresses }) =>
+      Object.values(addresses)
+        .flat()
+        .some(({ addr, version }) => version === 4 && addr.endsWith('1')),
     [`locked=${doc.locked}`]: ({ locked }) => locked === doc.locked,
     ...(doc.image && { [`image=${doc.image.id}`]: ({ image }) => image.id === doc.image.id }),
     ...(doc.key_name && { [`key_name=${doc.key_name}`]: ({ key_name }) => key_name === doc.key_name }),
@@ -84,102 +95,166 @@ export const server = {
   },
 };
 
-export const attachedTo = ({ id }, $goesWithServer) => ({
+export const attachedTo = ({ id }, $goesWithServer, $tag = null) => ({
   status: 'in-use',
   attachments: [like({ server_id: id })],
   $goesWithServer,
+  $tag,
 });
 export const addPort = ({ model, tenant }, { id }, network, more?) =>
   model.add('port', { ...newPort(model, network, tenant.id), ...more, device_id: id, $goesWithServer: true });
-export const plug = (port, { id }) =>
-  Object.assign(port, { device_id: id, device_owner: (owner) => owner.startsWith('compute:') });
+export const plug = (port, { id }, $tag = null) =>
+  Object.assign(port, { $tag, device_id: id, device_owner: (owner) => owner.startsWith('compute:') });
 export const unplug = (model, port) =>
   port.$goesWithServer ? model.drop(port) : Object.assign(port, { device_id: '', device_owner: '' });
 export const detach = (volume) =>
   Object.assign(volume, { status: 'available', attachments: [], $goesWithServer: false });
 
+/** Fields of an update, which a creation and a rebuild take too, and how the server then shows them. */
+export const drawLabels = (turn, more = {}) => {
+  const fields = turn.some({
+    name: turn.name(),
+    description: turn.name(),
+    hostname: turn.name(),
+    accessIPv4: `192.0.2.${turn.random.int(9)}`,
+    accessIPv6: `2001:db8::${1 + turn.random.int(9)}`,
+    'OS-DCF:diskConfig': turn.random.pick(['AUTO', 'MANUAL']),
+    ...more,
+  });
+  const { hostname, user_data, ...shows } = fields;
+  if (hostname) shows[attribute('hostname')] = hostname;
+  if (user_data !== undefined) shows[attribute('user_data')] = user_data;
+  return { fields, shows };
+};
+
+export const newScript = (turn): string => btoa(`#!/bin/sh\necho ${turn.name()}\n`);
+
+/** Its host name is also its ports' name in the DNS. */
+export const renamePorts = (model, server, dns_name?: string) => {
+  for (const port of dns_name ? portsOf(model, server) : []) Object.assign(port, { dns_name });
+};
+
+/** A volume that a new server gets: its mapping, and either the existing one or what a new one shows. */
+const drawVolume = (turn, source_type: string, isRoot: boolean, image?) => {
+  const fits = (doc) => !isRoot || contentOf(doc).$facts.bootable === 'true';
+  const source = source_type === 'image' ? image : source_type !== 'blank' && turn.pick(source_type, fits);
+  const size = source.size && source !== image ? source.size : 1 + turn.random.int(2);
+  const shows = {
+    image: () => fromImage(image),
+    blank: () => ({ $data: blank, bootable: 'false' }),
+    snapshot: () => ({ $data: source.$data, ...source.$facts, snapshot_id: source.id }),
+  }[source_type]?.();
+  const mapping = {
+    source_type,
+    destination_type: 'volume',
+    boot_index: isRoot ? 0 : -1,
+    delete_on_termination: turn.flag(),
+    ...(source && { uuid: source.id }),
+    ...(shows && { volume_size: size }),
+    ...(turn.flag() && { tag: turn.name() }),
+  };
+  return {
+    mapping,
+    refused: source === image ? image.min_disk > size : source && source.status !== 'available',
+    effect(made) {
+      const attached = {
+        ...attachedTo(made, mapping.delete_on_termination, mapping.tag),
+        $isRootOf: isRoot && made.id,
+      };
+      return shows
+        ? turn.model.add('volume', { ...shows, size, ...attached })
+        : Object.assign(source, attached);
+    },
+  };
+};
+
 export const create = (turn) => {
   const { model, random, tenant, isPreparing } = turn;
   const isPlain = (share) => isPreparing || random.chance(share);
   const [flavor, image] = [
-    isPlain(0.5)
+    isPlain(0.4)
       ? model.get('flavor', isPlain(0.6) && turn.favourite?.id !== 'local' ? 'small' : 'local')
-      : turn.use('flavor'),
+      : turn.use('flavor', ({ $isFixed }) => !$isFixed || turn.flag()),
     turn.use('image', isBootable),
   ];
   const port = !isPlain(0.7) && turn.pick('port', isFree);
   const network = !port && turn.use('network', hasSubnet);
   const group = network?.port_security_enabled && turn.flag() && turn.pick('securityGroup');
   const peers = !isPlain(0.7) && turn.pick('serverGroup');
-  const root = !isPlain(0.75) &&
-    turn.hasRoom('volume') && {
-      source_type: 'image',
-      destination_type: 'volume',
-      uuid: image.id,
-      boot_index: 0,
-      volume_size: 1,
-      delete_on_termination: turn.flag(),
-    };
-  const data = !isPlain(0.7) && turn.pick('volume');
-  const mappings = [
-    ...(root ? [root] : []),
-    ...(data ? [{ source_type: 'volume', destination_type: 'volume', uuid: data.id, boot_index: -1 }] : []),
+  const drawSource = (...kinds) => (turn.hasRoom('volume') ? random.pick([...kinds, 'volume']) : 'volume');
+  const root =
+    !isPlain(0.65) && drawVolume(turn, drawSource('image', 'image', 'image', 'snapshot'), true, image);
+  const data = !isPlain(0.6) && drawVolume(turn, drawSource('blank', 'snapshot'), false);
+  const volumes = [root, data].filter(Boolean);
+  const usesImage = !root || root.mapping.source_type === 'image';
+  const labels = drawLabels(turn, {
+    metadata: newEntries(turn),
+    tags: ['red'],
+    user_data: newScript(turn),
+    ...(model.where('keyPair', '$project', tenant.id).length > 0 && {
+      key_name: () => turn.pick('keyPair').id,
+    }),
+  });
+  const [name, adminPass, hasDrive, tag] = [
+    turn.name(),
+    turn.name(),
+    turn.flag(),
+    turn.flag() ? turn.name() : undefined,
   ];
-  const shown = {
-    name: turn.name(),
-    ...turn.some({ description: turn.name(), metadata: newEntries(turn), tags: ['red'] }),
-    ...(!isPlain(0.7) && { key_name: turn.pick('keyPair').id }),
-  };
-  const isFull = peers?.policy === 'anti-affinity' && peers.members.length >= turn.cloud.site.boxes.length;
-  const script = !isPlain(0.8) && turn.name();
+  const perHost = peers?.rules?.max_server_per_host ?? 1;
+  const isFull =
+    peers?.policy === 'anti-affinity' && peers.members.length >= perHost * turn.cloud.site.boxes.length;
   const fields = {
-    ...shown,
+    ...labels.fields,
+    name,
+    adminPass,
+    config_drive: hasDrive,
     flavorRef: flavor.id,
-    ...(mappings.length > 0 && { block_device_mapping_v2: mappings }),
+    ...(volumes.length > 0 && { block_device_mapping_v2: volumes.map(({ mapping }) => mapping) }),
     ...(!root && { imageRef: image.id }),
-    networks: [port ? { port: port.id } : { uuid: network.id }],
+    networks: [{ ...(port ? { port: port.id } : { uuid: network.id }), tag }],
     ...(group && { security_groups: [{ name: group.id }] }),
-    ...(script && { config_drive: true, user_data: btoa(`#!/bin/sh\necho ${script}\n`) }),
   };
+  const isTwice = data.mapping?.source_type === 'volume' && data.mapping.uuid === root.mapping?.uuid;
   return (
-    !isFull && {
+    !isFull &&
+    (usesImage || turn.alien !== image) && {
       body: { server: fields, ...(peers && { 'os:scheduler_hints': { group: peers.id } }) },
       refused:
-        (data && data.status !== 'available') ||
-        image.status !== 'active' ||
-        (!root && image.min_disk > flavor.disk) ||
-        image.min_ram > flavor.ram,
+        isTwice ||
+        volumes.some(({ refused }) => refused) ||
+        (usesImage && (image.status !== 'active' || image.min_ram > flavor.ram)) ||
+        (!root && image.min_disk > flavor.disk),
+      may: volumes.length > 0 ? /Volume type .* could not be found|memory is too small/ : undefined,
       shows: {
-        ...shown,
+        [attribute('hostname')]: name,
+        [attribute('user_data')]: null,
+        'OS-DCF:diskConfig': 'MANUAL',
+        ...labels.shows,
+        name,
         status: 'ACTIVE',
         tenant_id: tenant.id,
+        user_id: tenant.caller.id,
         flavor: flavorOf(flavor),
         image: root ? '' : { id: image.id },
+        config_drive: hasDrive ? 'True' : '',
         locked: false,
         $boots: { above: 0 },
         $data: image.$data,
+        $scratch: blank,
         $group: peers?.id,
       },
       effect(made) {
-        if (port) plug(port, made);
-        else addPort(turn, made, network, group && { security_groups: [group.id] });
-        if (data) Object.assign(data, attachedTo(made, false), { $isRootOf: undefined });
-        if (root)
-          model.add('volume', {
-            ...attachedTo(made, root.delete_on_termination),
-            size: 1,
-            bootable: 'true',
-            $data: image.$data,
-            $isRootOf: made.id,
-          });
+        if (port) plug(port, made, tag);
+        else
+          addPort(turn, made, network, { $tag: tag ?? null, ...(group && { security_groups: [group.id] }) });
+        for (const { effect } of volumes) effect(made);
       },
       async after({ server: { id } }) {
-        const { json } = await tenant.call('POST', `${api}/servers/${id}/action`, {
-          'os-getConsoleOutput': {},
-        });
-        turn.judge(
-          script && !json.output.includes(`user-data: ${script}`) && 'the guest has not got its user data',
-        );
+        const made = model.get('server', id);
+        checkDrive(turn, made, adminPass);
+        await checkGuest(turn, made);
+        if (!isPreparing) await tryPlacement(turn, made);
       },
     }
   );

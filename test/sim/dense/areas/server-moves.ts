@@ -2,15 +2,18 @@
 import { isDeepStrictEqual } from 'node:util';
 import { customName } from '../../../../proto/custom-size.ts';
 import { type Area, inApi, newEntries, on } from '../action.ts';
-import { any, like } from '../compare.ts';
-import { volumesOf } from '../disks.ts';
+import { any, idsOf, like } from '../compare.ts';
+import { blank, checkImage, rootVolumeOf } from '../disks.ts';
 import { isBootable } from './images.ts';
 import { isLocal } from './machines.ts';
+import { isUnlimited } from './restores.ts';
+import { drawLabels, newScript, renamePorts } from './server-model.ts';
 import { act, boots, bootsIfOn, flavorOf, hostField, mayBoot, moves, settled } from './server-states.ts';
+import { tryVolumeImage } from './server-trials.ts';
+import { checkDrive, checkGuest, checkViews, postPassword, withHistory } from './server-views.ts';
+import { fromImage } from './volume-model.ts';
 
 const isAdmins = true;
-export const rootVolumeOf = (model, server) =>
-  volumesOf(model, server).find(({ $isRootOf }) => $isRootOf === server.id);
 
 /** Whether another host would take it. */
 export const canMove = ({ model }, server): boolean =>
@@ -28,54 +31,82 @@ const beginResize = (server, flavor) => {
   Object.assign(server, { status: 'VERIFY_RESIZE', flavor, $before });
 };
 
-const rebuild = (turn, server) => {
+const rebuild = async (turn, server) => {
   const mayBeSame = turn.random.chance(0.3);
   const image = turn.use('image', (each) => isBootable(each) && (mayBeSame || each.id !== server.image?.id));
   const root = rootVolumeOf(turn.model, server);
-  const fields = turn.some({
-    name: turn.name(),
-    description: turn.name(),
+  const { fields, shows } = drawLabels(turn, {
     metadata: newEntries(turn),
-    key_name: () => (turn.flag() ? null : turn.own('keyPair').id),
+    user_data: turn.flag() ? null : newScript(turn),
+    key_name: turn.random.pick([null, ...idsOf(turn.model.where('keyPair', '$project', server.$project))]),
   });
+  const [adminPass, preserve_ephemeral] = [turn.name(), turn.flag()];
+  const checkPassword = await postPassword(turn, server);
   return {
-    value: { imageRef: image.id, ...fields },
+    value: { imageRef: image.id, ...fields, adminPass, preserve_ephemeral },
     refused:
       image.status !== 'active' ||
       image.min_disk > (root?.size ?? server.flavor.disk) ||
       image.min_ram > server.flavor.ram,
     effect() {
-      Object.assign(bootsIfOn(server), fields, {
-        hardware: any,
+      Object.assign(bootsIfOn(server), shows, {
+        hardware: image.id === server.image?.id ? server.hardware : any,
         status: server.status === 'SHUTOFF' ? 'SHUTOFF' : 'ACTIVE',
+        $file: '',
+        ...(!preserve_ephemeral && { $scratch: blank }),
       });
-      if (root) Object.assign(root, { $data: image.$data, volume_image_metadata: any, bootable: 'true' });
+      renamePorts(turn.model, server, fields.hostname);
+      if (root) Object.assign(root, fromImage(image));
       else Object.assign(server, { $data: image.$data, image: like({ id: image.id }) });
+    },
+    async after() {
+      checkDrive(turn, server, adminPass);
+      await checkPassword?.();
+      await checkGuest(turn, server);
     },
   };
 };
 
-/** Of a server's backups, only the newest stays. */
+/** Of a server's backups of one type, only the newest stay. */
 const snapshot = (isBackup: boolean) => (turn, server) => {
-  const [{ model }, name] = [turn, turn.name()];
-  const older = isBackup ? model.where('image', '$backupOf', server.id) : [];
+  const [{ model, random }, name, purpose] = [turn, turn.name(), turn.name()];
+  const [backup_type, rotation] = [random.pick(['daily', 'daily', 'weekly']), 1 + random.int(2)];
+  const series = isBackup && `${server.id} ${backup_type}`;
+  const older = model
+    .all('image', (image) => series && image.$series === series && !image.protected)
+    .toSorted((a, b) => b.$number - a.$number)
+    .slice(rotation - 1);
+  const value = { name, metadata: { purpose }, ...(isBackup && { backup_type, rotation }) };
+  if (!server.image)
+    return (
+      isUnlimited(turn) && {
+        value,
+        refused: isBackup,
+        effect: ({ image_id }) => tryVolumeImage(turn, server, image_id),
+      }
+    );
   const shows = {
     name,
+    purpose,
     status: 'active',
     owner: server.$project,
     visibility: 'private',
+    instance_uuid: server.id,
+    image_type: isBackup ? 'backup' : 'snapshot',
+    min_disk: (least) => least >= server.flavor.disk,
     $data: server.$data,
+    $series: series,
+    $number: turn.number(),
   };
   return (
-    server.image &&
     !isLocal(turn.cloud, server) &&
-    turn.hasRoom('image') &&
-    !older.some((image) => image.protected) && {
-      value: { name, ...(isBackup && { backup_type: 'daily', rotation: 1 }) },
+    (turn.hasRoom('image') || older.length > 0) && {
+      value,
       effect({ image_id: id }) {
         model.drop(...older);
-        model.add('image', { id, ...shows, instance_uuid: server.id, $backupOf: isBackup && server.id });
+        model.add('image', { id, ...shows });
       },
+      after: ({ image_id }) => checkImage(turn, image_id, shows.$data),
     }
   );
 };
@@ -86,7 +117,9 @@ const actions = Object.fromEntries([
     const flavor = turn.use('flavor', ({ name }) => name !== server.flavor.original_name);
     return {
       value: { flavorRef: flavor.id },
-      refused: server.image && flavor.disk < server.flavor.disk,
+      refused:
+        (server.image && flavor.disk < server.flavor.disk) ||
+        flavorOf(flavor).ephemeral !== server.flavor.ephemeral,
       may: /minimum|too small/i,
       effect() {
         beginResize(server, flavorOf(flavor));
@@ -104,6 +137,7 @@ const actions = Object.fromEntries([
         !server.image ||
         isLocal(turn.cloud, server) ||
         size.disk === disk ||
+        server.flavor.ephemeral + server.flavor.swap > 0 ||
         !isDeepStrictEqual(extra_specs, base.extra_specs),
       may: /gigabytes/,
       effect: () =>
@@ -137,6 +171,7 @@ const actions = Object.fromEntries([
       effect() {
         const { flavor, status, host, data } = server.$before;
         if (flavor.disk < server.flavor.disk) server.$data = data;
+        server.$file = undefined;
         bootsIfOn(Object.assign(server, { flavor, status, [hostField]: host, $before: undefined }));
       },
     }),
@@ -153,15 +188,15 @@ const actions = Object.fromEntries([
       },
     { isAdmins },
   ),
-  act(
-    'rescue',
-    'ACTIVE SHUTOFF ERROR',
-    ({ tenant }, server) =>
-      server.image && {
-        value: { rescue_image_ref: tenant.imageId },
-        effect: () => boots(Object.assign(server, { status: 'RESCUE' })),
-      },
-  ),
+  act('rescue', 'ACTIVE SHUTOFF ERROR', (turn, server) => {
+    const [adminPass, { imageId }] = [turn.name(), turn.tenant];
+    const isDefault = server.image?.id === imageId && turn.flag();
+    return {
+      value: { adminPass, ...(!isDefault && { rescue_image_ref: imageId }) },
+      effect: () => boots(Object.assign(server, { status: 'RESCUE' })),
+      after: async () => checkDrive(turn, server, adminPass),
+    };
+  }),
   act(
     'unrescue',
     'RESCUE',
@@ -205,7 +240,8 @@ const actions = Object.fromEntries([
     'SHUTOFF',
     (turn, server) =>
       isLocal(turn.cloud, server) && {
-        effect: () => Object.assign(mayBoot(server), { $data: undefined }),
+        effect: () =>
+          Object.assign(mayBoot(server), { $data: undefined, $scratch: undefined, $file: undefined }),
       },
   ),
 ]);
@@ -230,8 +266,9 @@ const interrupt = (body) =>
 
 export const serverMoves: Area = {
   kinds: {},
+  probe: checkViews,
   actions: inApi('compute ', {
-    ...actions,
+    ...withHistory(actions),
     abortServerMigration: interrupt(),
     completeServerMigration: interrupt({ force_complete: null }),
   }),

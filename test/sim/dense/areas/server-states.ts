@@ -5,6 +5,7 @@ import { any } from '../compare.ts';
 import type { Doc } from '../model.ts';
 
 export const hostField = 'OS-EXT-SRV-ATTR:host';
+export const attribute = (name: string): string => `OS-EXT-SRV-ATTR:${name}`;
 export const settled = 'ACTIVE SHUTOFF PAUSED SUSPENDED';
 
 export const portsOf = (model, { id }): Doc[] => model.where('port', 'device_id', id);
@@ -34,8 +35,8 @@ export const act = (
   `actOnServer:${name}`,
   on(
     'server',
-    (turn, server) => {
-      const made = plan(turn, server);
+    async (turn, server) => {
+      const made = await plan(turn, server);
       const isBarred =
         (from !== 'any' && !isIn(server, from)) || (!more?.ignoresLock && isLockedOut(server, turn.isAdmins));
       return made && { ...made, body: { [name]: made.value ?? null }, refused: isBarred || made.refused };
@@ -66,12 +67,13 @@ export function* leadIn(server: Doc, { from, title }, random): Iterable<string> 
   if (server.status === 'ACTIVE' && ways[wanted]) yield titleOf(ways[wanted][0]);
 }
 
-export const flavorOf = ({ name, vcpus, ram, disk, extra_specs }) => ({
+export const ephemeralField = 'OS-FLV-EXT-DATA:ephemeral';
+export const flavorOf = ({ name, vcpus, ram, disk, swap, extra_specs, [ephemeralField]: ephemeral }) => ({
   original_name: name,
   vcpus,
   ram,
   disk,
-  ephemeral: 0,
-  swap: 0,
+  ephemeral,
+  swap,
   extra_specs,
 });

@@ -18,8 +18,20 @@ import { volumesOf } from '../disks.ts';
 import { quotaArea } from '../quotas.ts';
 import { machinesMatch } from './machines.ts';
 import { hasSubnet, isFree } from './network-model.ts';
-import { addPort, attachedTo, create, detach, dropServer, plug, server, unplug } from './server-model.ts';
+import {
+  addPort,
+  attachedTo,
+  create,
+  detach,
+  drawLabels,
+  dropServer,
+  plug,
+  renamePorts,
+  server,
+  unplug,
+} from './server-model.ts';
 import { act, boots, hostField, isIn, isLockedOut, mayBoot, portsOf, settled } from './server-states.ts';
+import { checkDeleted, checkViews, postPassword, withHistory } from './server-views.ts';
 
 const isAvailable = ({ status }) => status === 'available';
 const becomes =
@@ -141,10 +153,11 @@ const deviceActions = {
     'server',
     (turn, doc) => {
       const [volume, goes] = [turn.pick('volume'), turn.random.chance(0.3)];
+      const tag = turn.flag() ? turn.name() : undefined;
       return {
-        body: { volumeAttachment: { volumeId: volume.id, delete_on_termination: goes } },
+        body: { volumeAttachment: { volumeId: volume.id, delete_on_termination: goes, tag } },
         refused: !mayChangeVolumes(doc) || !isAvailable(volume),
-        effect: () => Object.assign(volume, attachedTo(doc, goes), { $isRootOf: undefined }),
+        effect: () => Object.assign(volume, attachedTo(doc, goes, tag), { $isRootOf: undefined }),
       };
     },
     { weight: 3 },
@@ -169,11 +182,12 @@ const deviceActions = {
   attachInterface: on('server', (turn, doc) => {
     const port = turn.flag() && turn.pick('port', ({ fixed_ips }) => fixed_ips.length > 0);
     const network = !port && turn.use('network', hasSubnet);
+    const tag = turn.flag() ? turn.name() : undefined;
     return (
       portsOf(turn.model, doc).length < 3 && {
-        body: { interfaceAttachment: port ? { port_id: port.id } : { net_id: network.id } },
+        body: { interfaceAttachment: { ...(port ? { port_id: port.id } : { net_id: network.id }), tag } },
         refused: !mayChangePorts(doc) || (port && !isFree(port)),
-        effect: () => (port ? plug(port, doc) : addPort(turn, doc, network)),
+        effect: () => (port ? plug(port, doc, tag) : addPort(turn, doc, network, { $tag: tag ?? null })),
       }
     );
   }),
@@ -190,6 +204,7 @@ const deviceActions = {
       nic_model: turn.random.pick(['virtio', 'e1000']),
       machine_type: turn.random.pick(['pc', 'q35']),
       firmware: turn.random.pick(['bios', 'uefi']),
+      tpm: turn.flag(),
     });
     const isSame = !differs('', hardware, doc.hardware);
     return (
@@ -204,17 +219,16 @@ const deviceActions = {
 
 const recordActions = {
   createServer: { ...creation('server', 'server', create), weight: 2 },
-  updateServer: update('server', 'server', (turn) => ({
-    fields: turn.some({
-      name: turn.name(),
-      description: turn.name(),
-      accessIPv4: `192.0.2.${turn.random.int(9)}`,
-    }),
-  })),
+  updateServer: on('server', (turn, doc) => {
+    const { fields, shows } = drawLabels(turn);
+    const effect = () => renamePorts(turn.model, Object.assign(doc, shows), fields.hostname);
+    return { body: { server: fields }, effect };
+  }),
   deleteServer: {
-    ...removal('server', ({ model }, doc) => ({
+    ...removal('server', (turn, doc) => ({
       refused: isLockedOut(doc),
-      effect: () => dropServer(model, doc),
+      effect: () => dropServer(turn.model, doc),
+      after: () => checkDeleted(turn, doc),
     })),
     weight: 0.2,
   },
@@ -227,7 +241,9 @@ const recordActions = {
   ...tagActions('replaceTags deleteTags addTag deleteTag', 'server', (_turn, doc) => ({
     refused: !isIn(doc, settled),
   })),
-  clearPassword: on('server', noChange(), { weight: 0.1 }),
+  clearPassword: on('server', async (turn, doc) => ({ after: await postPassword(turn, doc) }), {
+    weight: 0.3,
+  }),
   createRemoteConsole: on(
     'server',
     (_turn, doc) =>
@@ -286,8 +302,11 @@ const checkLimits = async (turn) => {
 };
 
 export const servers: Area = {
-  probe: checkLimits,
+  probe: (turn) => checkViews(turn).then(() => checkLimits(turn)),
   kinds: { server, ...quotas.kinds },
-  actions: inApi('compute ', { ...recordActions, ...stateActions, ...deviceActions, ...quotas.actions }),
+  actions: inApi(
+    'compute ',
+    withHistory({ ...recordActions, ...stateActions, ...deviceActions, ...quotas.actions }),
+  ),
   laws: [machinesMatch, ...quotas.laws],
 };

@@ -5,6 +5,7 @@ import {
   creation,
   dictionaryActions,
   inApi,
+  newEntries,
   on,
   record,
   removal,
@@ -16,6 +17,7 @@ import { labels } from './network-model.ts';
 import { detach } from './server-model.ts';
 import { isIn, mayBoot } from './server-states.ts';
 import { snapshotsOf } from './volume-model.ts';
+import { checkViews } from './volume-views.ts';
 import { actOnVolume } from './volumes.ts';
 
 const kinds = {
@@ -49,7 +51,7 @@ const kinds = {
       (await read(`${api}/default-types`)).default_types.map((doc) => ({ ...doc, id: doc.project_id })),
     refs: { volume_type_id: ['volumeType', 'refuse'] },
   },
-  qos: { path: `${api}/qos-specs`, max: 1 },
+  qos: { path: `${api}/qos-specs`, max: 2 },
 };
 
 const serverOf = ({ attachments: [first] }) => first?.server_id;
@@ -131,12 +133,11 @@ const transfers = {
   createTransfer: creation(
     'transfer',
     'transfer',
-    (turn, volume) => ({
-      fields: { volume_id: volume.id, name: turn.name(), no_snapshots: turn.random.chance(0.3) },
-      refused: volume.status !== 'available',
-      may: snapshotsOf(turn.model, volume).some(({ status }) => status !== 'available')
-        ? /Snapshot/
-        : undefined,
+    (turn, volume, no_snapshots = turn.random.chance(0.3)) => ({
+      fields: { volume_id: volume.id, name: turn.name(), no_snapshots },
+      refused: [volume, ...(no_snapshots ? [] : snapshotsOf(turn.model, volume))].some(
+        ({ status }) => status !== 'available',
+      ),
       effect(doc, { transfer }) {
         doc.$key = transfer.auth_key;
         volume.status = 'awaiting-transfer';
@@ -180,17 +181,32 @@ const transfers = {
   ),
 };
 
-const limitOf = (turn) => ({ total_iops_sec: String(100 + turn.number()) });
-const associating = (change) =>
+const limitOf = (turn) =>
+  turn.some({
+    total_iops_sec: String(100 + turn.number()),
+    total_iops_sec_per_gb: String(100 + turn.number()),
+    red: turn.name(),
+  });
+const associating = (change, isRefused?) =>
   on('qos', (turn, qos) => {
     const type = turn.use('volumeType');
-    return { query: `vol_type_id=${type.id}`, effect: () => change(type, qos), may: /already|another/ };
+    return {
+      query: `vol_type_id=${type.id}`,
+      effect: () => change(type, qos),
+      refused: isRefused?.(type, qos),
+    };
   });
 
 const types = {
   ...record('Type', 'volumeType', 'volume_type', {
-    create: (turn) => ({ fields: { ...labels(turn), is_public: turn.random.chance(0.6) } }),
-    change: (turn) => ({ fields: turn.some(labels(turn)) }),
+    create: (turn) => ({
+      fields: { ...labels(turn), is_public: turn.random.chance(0.6), extra_specs: newEntries(turn) },
+    }),
+    change(turn, type) {
+      const fields = turn.some({ ...labels(turn), is_public: turn.flag() });
+      // A public type does not show who had access to it.
+      return { fields, shows: { access: 'is_public' in fields ? any : type.access } };
+    },
   }),
   actOnType: update(
     'volumeType',
@@ -228,18 +244,34 @@ const types = {
       const [name, specs] = [turn.name(), limitOf(turn)];
       return { body: { qos_specs: { name, ...specs } }, shows: { name, specs } };
     },
+    remove: ({ model, flag }, { id }) =>
+      flag()
+        ? {}
+        : {
+            query: 'force=true',
+            refused: false,
+            effect: () =>
+              model
+                .where('volumeType', 'qos_specs_id', id)
+                .map((type) => Object.assign(type, { qos_specs_id: null })),
+          },
   }),
-  setQosKeys: update('qos', undefined, (turn) => {
+  setQosKeys: update('qos', undefined, (turn, qos) => {
     const specs = limitOf(turn);
-    return { body: { qos_specs: specs }, shows: { specs } };
+    return { body: { qos_specs: specs }, shows: { specs: { ...qos.specs, ...specs } } };
   }),
   unsetQosKeys: update('qos', undefined, (_turn, { specs }) => ({
     body: { keys: ['total_iops_sec'] },
-    shows: { specs: {} },
+    shows: { specs: { ...specs, total_iops_sec: undefined } },
     refused: !specs.total_iops_sec,
   })),
-  associateQos: associating((type, { id }) => Object.assign(type, { qos_specs_id: id })),
-  disassociateQos: associating((type) => Object.assign(type, { qos_specs_id: null })),
+  associateQos: associating(
+    (type, { id }) => Object.assign(type, { qos_specs_id: id }),
+    ({ qos_specs_id }, { id }) => qos_specs_id && qos_specs_id !== id,
+  ),
+  disassociateQos: associating(
+    (type, { id }) => type.qos_specs_id === id && Object.assign(type, { qos_specs_id: null }),
+  ),
   disassociateAllQos: on(
     'qos',
     ({ model }, { id }) => ({
@@ -254,5 +286,6 @@ const types = {
 
 export const volumeAccess: Area = {
   kinds,
+  probe: checkViews,
   actions: inApi('volume ', { ...attachments, ...transfers, ...types }),
 };

@@ -1,7 +1,7 @@
 /** The kinds of Block Storage, and what a new volume gets of its source. */
 import { volume as api } from '../../whole/tenants.ts';
 import { newEntries } from '../action.ts';
-import { like } from '../compare.ts';
+import { any, like } from '../compare.ts';
 import { blank } from '../disks.ts';
 import { isBootable } from './images.ts';
 import { labels } from './network-model.ts';
@@ -13,10 +13,43 @@ export const snapshotsOf = (model, volume) =>
 export const newest = (docs) => docs.toSorted((a, b) => a.$number - b.$number).at(-1);
 export const withData = 'available in-use';
 
+/** By status: the action that makes the volume available. */
+const waysBack = {
+  error: 'os-reset_status',
+  reserved: 'os-unreserve',
+  attaching: 'os-unreserve',
+  detaching: 'os-detach',
+};
+/** By the end of a title: what must have come before. */
+const before = {
+  revert: ['createSnapshot'],
+  updateAttachment: ['createAttachment'],
+  actOnAttachment: ['createAttachment'],
+  deleteAttachment: ['createAttachment'],
+  'os-begin_detaching': ['actOnVolume:os-attach'],
+  'os-roll_detaching': ['actOnVolume:os-attach', 'actOnVolume:os-begin_detaching'],
+  'os-unset_image_metadata': ['actOnVolume:os-set_image_metadata'],
+};
+
+function* leadIn(volume, { title }, random): Iterable<string> {
+  if (waysBack[volume.status] && random.chance(0.5)) yield `volume actOnVolume:${waysBack[volume.status]}`;
+  if (/(rewindVolume|(delete|lock)VolumePoint)$/.test(title) && volume.timeline.points.length === 0)
+    yield 'cluster takeVolumePoint';
+  for (const name of before[title.split(/[ :]/).at(-1)] ?? []) yield `volume ${name}`;
+}
+
 const cinder = (plural: string, projectField: string, more) => ({
   path: `${api}/${plural}`,
   all: '/detail?all_tenants=1',
   filters: ['name', 'status'],
+  queries: ({ name, metadata }) => ({
+    [`name~=${name?.slice(0, -1)}`]: (other) => name && other.name?.includes(name.slice(0, -1)),
+    'created_at=lt:2001-01-01T00:00:00': () => false,
+    ...(plural !== 'backups' && {
+      [`metadata=${encodeURIComponent(JSON.stringify({ red: metadata.red ?? 'x', green: metadata.green ?? 'x' }))}`]:
+        (other) => ['red', 'green'].every((key) => other.metadata[key] === (metadata[key] ?? 'x')),
+    }),
+  }),
   projectField,
   ...more,
 });
@@ -24,7 +57,8 @@ const cinder = (plural: string, projectField: string, more) => ({
 export const kinds = {
   volume: cinder('volumes', 'os-vol-tenant-attr:tenant_id', {
     max: 4,
-    filters: ['name', 'status', 'bootable'],
+    filters: ['name', 'status', 'bootable', 'size', 'volume_type_id', 'snapshot_id'],
+    leadIn,
     weight: 2,
     refs: { volume_type_id: ['volumeType', 'refuse'] },
     details: { timeline: pointsAt('volumes') },
@@ -61,7 +95,12 @@ export const contentOf = (doc) => ({
 export const fromImage = (image) => ({
   $data: image.$data,
   bootable: 'true',
-  volume_image_metadata: like({ image_id: image.id }),
+  volume_image_metadata: like({
+    image_id: image.id,
+    min_ram: String(image.min_ram),
+    min_disk: String(image.min_disk),
+    checksum: image.checksum,
+  }),
 });
 
 const sources = [
@@ -84,7 +123,13 @@ const sources = [
         return {
           from: { [field]: source.id },
           least: source.size,
-          shows: { $data, ...$facts, ...(kind !== 'backup' && { [field]: source.id, volume_type_id: type }) },
+          shows: {
+            $data,
+            ...$facts,
+            ...(kind === 'backup'
+              ? { metadata: source.$metadata ?? any }
+              : { [field]: source.id, volume_type_id: type }),
+          },
           refused: !isIn(source, withData),
           may: /Volume type .* could not be found/,
         };
@@ -95,17 +140,33 @@ const sources = [
 export const create = (turn) => {
   const { model, random, tenant } = turn;
   const { from, least = 1, shows, ...plan } = (turn.isPreparing ? sources[0] : random.pick(sources))(turn);
-  const type = !shows.volume_type_id && turn.flag() && turn.use('volumeType');
+  const type = turn.random.chance(shows.volume_type_id ? 0.2 : 0.5) && turn.use('volumeType');
   const size = Math.max(least, 1) + (least < 3 && random.chance(0.2) ? 1 : 0);
   const fields = { size, ...labels(turn), ...(!from?.backup_id && { metadata: newEntries(turn) }) };
+  // It has its source's size, unless another is given.
+  const isSized = from && !from.imageRef && size === least && turn.flag();
   const volume_type_id = type
     ? type.id
     : (model.get('defaultType', tenant.id)?.volume_type_id ??
       model.where('volumeType', 'name', '__DEFAULT__')[0].id);
   return {
     ...plan,
-    body: { volume: { ...fields, ...from, ...(type && { volume_type: type.id }) } },
-    shows: { ...fields, status: 'available', volume_type_id, ...shows },
+    body: {
+      volume: {
+        ...fields,
+        ...from,
+        ...(isSized && { size: undefined }),
+        ...(type && { volume_type: type.id }),
+      },
+    },
+    shows: {
+      ...fields,
+      user_id: tenant.caller.id,
+      status: 'available',
+      volume_type_id,
+      ...shows,
+      ...(type && { volume_type_id }),
+    },
     may: type ? plan.may : /Volume type .* could not be found/,
   };
 };

@@ -12,15 +12,16 @@ import {
   on,
   record,
   removal,
-  update,
 } from '../action.ts';
-import { any, sum } from '../compare.ts';
-import { blank, sectorOf } from '../disks.ts';
+import { differs, sum } from '../compare.ts';
+import { blank, checkImage, sectorOf } from '../disks.ts';
 import { quotaArea } from '../quotas.ts';
+import { swiftPath } from './buckets.ts';
 import { isBootable } from './images.ts';
 import { labels } from './network-model.ts';
 import { isIn } from './server-states.ts';
 import { contentOf, create, fromImage, kinds, newest, snapshotsOf, withData } from './volume-model.ts';
+import { checkViews } from './volume-views.ts';
 
 export const actOnVolume = (name: string, from: string, plan, more?: Partial<Action>): [string, Action] => [
   `actOnVolume:${name}`,
@@ -74,10 +75,15 @@ const volumeActions = Object.fromEntries([
     'os-volume_upload_image',
     'any',
     (turn, volume) => {
-      const [name, force] = [turn.name(), turn.flag()];
+      const [name, force, { $data }] = [turn.name(), turn.flag(), volume];
+      const access = {
+        visibility: turn.random.pick(['private', 'shared']),
+        protected: turn.random.chance(0.2),
+      };
       return (
         turn.hasRoom('image') && {
-          value: { image_name: name, disk_format: 'qcow2', force },
+          value: { image_name: name, disk_format: 'qcow2', force, ...access },
+          after: (json) => checkImage(turn, json['os-volume_upload_image'].image_id, $data),
           refused: !isIn(volume, force ? withData : 'available'),
           effect: (json) =>
             turn.model.add('image', {
@@ -85,6 +91,8 @@ const volumeActions = Object.fromEntries([
               name,
               status: 'active',
               owner: volume.$project,
+              ...access,
+              min_ram: Number(volume.volume_image_metadata?.min_ram ?? 0),
               $data: volume.$data,
             }),
         }
@@ -188,7 +196,13 @@ const createBackup = (turn, volume) => {
         .where('backup', 'volume_id', volume.id)
         .filter(({ $project, status }) => $project === turn.tenant.id && status === 'available'),
     );
-  const fields = { volume_id: volume.id, ...labels(turn), ...(snapshot && { snapshot_id: snapshot.id }) };
+  const fields = {
+    volume_id: volume.id,
+    ...labels(turn),
+    metadata: newEntries(turn),
+    ...(snapshot && { snapshot_id: snapshot.id }),
+  };
+  const { readonly, ...$metadata } = volume.metadata;
   return {
     ids: [],
     body: { backup: { ...fields, force, incremental } },
@@ -197,6 +211,9 @@ const createBackup = (turn, volume) => {
       ...contentOf(snapshot ?? volume),
       is_incremental: incremental,
       $parent: parent?.id,
+      $metadata,
+      $labels: { name: volume.name, description: volume.description },
+      ...(snapshot && { data_timestamp: snapshot.created_at }),
       $number: turn.number(),
     },
     refused: (incremental && !parent) || !isIn(snapshot ?? volume, force ? withData : 'available'),
@@ -206,10 +223,16 @@ const createBackup = (turn, volume) => {
 const restoreBackup = on(
   'backup',
   (turn, backup) => {
-    const shows = { status: 'available', $data: backup.$data, ...backup.$facts, metadata: any };
     const volume = (turn.flag() || !turn.hasRoom('volume')) && turn.pick('volume');
+    const { readonly, ...present } = volume.metadata ?? {};
+    const metadata = {
+      ...(Object.keys(backup.$metadata ?? {}).length > 0 ? backup.$metadata : present),
+      readonly,
+    };
+    const shows = { status: 'available', $data: backup.$data, ...backup.$facts, metadata };
+    const named = turn.flag() ? { name: turn.name() } : {};
     return {
-      body: { restore: volume ? { volume_id: volume.id } : {} },
+      body: { restore: volume ? { volume_id: volume.id } : named },
       refused:
         backup.status !== 'available' ||
         (volume && (volume.status !== 'available' || volume.size < backup.size)),
@@ -217,17 +240,34 @@ const restoreBackup = on(
       effect: ({ restore }) =>
         volume
           ? Object.assign(volume, shows)
-          : turn.model.add('volume', { id: restore.volume_id, size: backup.size, ...shows }),
+          : turn.model.add('volume', {
+              id: restore.volume_id,
+              size: backup.size,
+              ...shows,
+              ...backup.$labels,
+              ...named,
+            }),
     };
   },
   { weight: 2 },
 );
 
+/** Resets its status, or forces its deletion. */
 const resetting = (kind: string) =>
-  update(kind, undefined, (_turn, doc) => {
+  on(kind, (turn, doc) => {
     const status = doc.status === 'error' ? 'available' : 'error';
-    return { body: { 'os-reset_status': { status } }, shows: { status } };
+    return turn.random.chance(0.2)
+      ? { ...removal(kind).plan(turn, doc), body: { 'os-force_delete': {} } }
+      : { body: { 'os-reset_status': { status } }, effect: () => Object.assign(doc, { status }) };
   });
+
+/** Its objects go with it. */
+const removeBackup = ({ read, judge }, { id, container, $project, $isFixed }) => ({
+  async after() {
+    const left = $isFixed ? [] : await read(`${swiftPath($project, container)}?format=json&prefix=${id}`);
+    judge(differs(`the objects of backup ${id}`, [], left || []));
+  },
+});
 
 /** Under another id, into the admin's project. */
 const importRecord = on(
@@ -292,7 +332,12 @@ const actions = {
     'metadata',
   ),
   actOnSnapshot: { ...resetting('snapshot'), weight: 0.5 },
-  ...record('Backup', 'backup', 'backup', { parent: 'volume', create: createBackup, change: names }),
+  ...record('Backup', 'backup', 'backup', {
+    parent: 'volume',
+    create: createBackup,
+    change: (turn) => ({ fields: turn.some({ ...labels(turn), metadata: newEntries(turn) }) }),
+    remove: removeBackup,
+  }),
   restoreBackup,
   actOnBackup: { ...resetting('backup'), weight: 0.5 },
   importBackupRecord: importRecord,
@@ -313,8 +358,15 @@ const proxies = {
   createVolume: creation('volume', 'volume', ({ name }) => {
     const display_name = name();
     return {
-      body: { volume: { size: 1, display_name } },
-      shows: { name: display_name, size: 1, status: 'available', $data: blank },
+      body: { volume: { size: 1, display_name, display_description: 'red', metadata: { red: 'x' } } },
+      shows: {
+        name: display_name,
+        description: 'red',
+        metadata: { red: 'x' },
+        size: 1,
+        status: 'available',
+        $data: blank,
+      },
       may: /Volume type .* could not be found/,
     };
   }),
@@ -351,6 +403,7 @@ const quotas = quotaArea(
 );
 
 export const volumes: Area = {
+  probe: checkViews,
   kinds: { ...kinds, ...quotas.kinds },
   actions: {
     ...inApi('volume ', { ...actions, ...quotas.actions }),
