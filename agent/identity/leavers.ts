@@ -5,6 +5,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { hasCode } from '../../proto/error.ts';
 import type { DraftRow, RestoreDraft } from '../flow/restore-draft.ts';
+import { removeTrust } from './credential-removal.ts';
 import { type Directory, everywhere } from './directory.ts';
 import { grantAt, parseActorKey } from './grants.ts';
 import type {
@@ -16,7 +17,6 @@ import type {
   TrustRow,
   UserRow,
 } from './records.ts';
-import { removeTrust } from './removal.ts';
 
 type OwnRow = DraftRow<unknown> & { readonly table: string };
 

@@ -7,6 +7,7 @@ import { isTransient, ShoalError } from '../../proto/error.ts';
 import { mapLimit } from '../base/map-limit.ts';
 import type { Call } from '../http/frame.ts';
 import type { IdentityContext } from './context.ts';
+import { removeCredentials, removeTrustsOn } from './credential-removal.ts';
 import { type Directory, everywhere } from './directory.ts';
 import { notFound } from './error.ts';
 import { type Actor, actorKey, type Grant, type Target } from './grants.ts';
@@ -14,9 +15,8 @@ import { journalMembers } from './group-journal.ts';
 import { mustBeMutable } from './immutable.ts';
 import { readsMax } from './limits.ts';
 import type { NamedRecords } from './named.ts';
-import type { ProjectRow, RoleRow, TrustRow } from './records.ts';
+import type { ProjectRow, RoleRow } from './records.ts';
 import type { RoleJournalParts } from './role-journal.ts';
-import type { TrustRoot } from './trusts.ts';
 
 type Parts = Pick<IdentityContext, 'directory' | 'lockout' | 'deletedProjects'>;
 type ActorParts = Parts & Pick<IdentityContext, 'formats'>;
@@ -34,21 +34,6 @@ const takeFrom = async (directory: Directory, actor: Actor): Promise<void> => {
   await mapLimit(groupIds, readsMax, (groupId) => directory.grants.leave(actor.id, groupId));
 };
 
-/** And those that were made with it. */
-export const removeTrust = async (
-  { directory }: Pick<Parts, 'directory'>,
-  trust: TrustRow,
-): Promise<void> => {
-  await directory.changing('trust', trust.id, () => directory.trusts.delete(trust));
-  await removeTrustsOn({ directory }, { kind: 'trust', id: trust.id });
-};
-
-const removeTrustsOn = async (parts: Pick<Parts, 'directory'>, root: TrustRoot): Promise<void> => {
-  const { trusts } = parts.directory;
-  for (let rows = await trusts.on(root); rows.length > 0; rows = await trusts.on(root))
-    await mapLimit(rows, readsMax, (row) => removeTrust(parts, row));
-};
-
 /** Throws NOT_FOUND. */
 export const removeUser = async ({ directory, lockout, formats }: ActorParts, id: string): Promise<void> => {
   const user = await directory.user(id);
@@ -56,14 +41,7 @@ export const removeUser = async ({ directory, lockout, formats }: ActorParts, id
   if (formats.has('leavers')) await directory.tombstones.leave(user);
   await directory.changing('user', id, () => directory.users.delete(user.domainId, id));
   await takeFrom(directory, { kind: 'user', id });
-  for (const { id: application } of await directory.applications.list(id))
-    await directory.changing('application', `${id}/${application}`, () =>
-      directory.applications.delete(id, application),
-    );
-  for (const credential of await directory.credentials.ofUser(id))
-    await directory.changing('credential', credential.id, () => directory.credentials.delete(credential));
-  await removeTrustsOn({ directory }, { kind: 'trustor', id });
-  await removeTrustsOn({ directory }, { kind: 'trustee', id });
+  await removeCredentials(directory, id, () => true);
   await lockout.forget(id);
 };
 

@@ -51,6 +51,7 @@ export const loginSourceCommands = (program: Command): void => {
       const users = domain ? await api.identity.list('GET /users', { query }) : [];
       const lines = usersWho('lose', 'all access, unless local', users.map((user) => user.name).sort());
       for (const line of lines) say(line);
+      if (lines.length > 0) say('Their application credentials, S3 keys and trusts end for good');
       if (lines.length > 0 && mustAsk(options)) await confirm('Remove the source?', 'changed');
       say(await kind.remove(api, source));
     });

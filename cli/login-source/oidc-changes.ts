@@ -40,7 +40,7 @@ const userLines = async ({ identity }: Client, { present, domainId, source }: Ch
           `If the provider gives each client other subjects, as Entra ID does, all users are replaced. ${anew}`,
         ]
       : []),
-    ...usersWho('gain', 'their former access again, with their credentials', returning),
+    ...usersWho('gain', 'their former roles again, but not their credentials', returning),
     ...(disabled.length > 0
       ? [`Disabled users stay out, unless their subject, name and address all change: ${listed(disabled)}`]
       : []),

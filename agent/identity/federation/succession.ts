@@ -6,6 +6,7 @@
  */
 import type { OidcChanges, OidcSettings } from '../../../proto/rest/identity/federation.ts';
 import { mapLimit } from '../../base/map-limit.ts';
+import { removeEndedCredentials } from '../credential-removal.ts';
 import type { Directory } from '../directory.ts';
 import { badRequest } from '../error.ts';
 import { readsMax, shutOutMax } from '../limits.ts';
@@ -19,7 +20,7 @@ type Before = Pick<ProviderRow, 'id' | 'domainId' | 'oidc' | 'shutOut'>;
 
 interface Succession {
   readonly losing: readonly UserRow[];
-  /** They are the new issuer's from an earlier time. */
+  /** They are the new issuer's from an earlier time, also those who are disabled. */
   readonly returning: readonly UserRow[];
   readonly disabled: readonly UserRow[];
 }
@@ -37,15 +38,15 @@ const planSuccession = async (
     rowsMax: Infinity,
     matches: ({ federated, source }) => federated !== undefined && source?.id === id,
   });
-  const enabledAt = (issuer: string | undefined): UserRow[] =>
-    users.filter((user) => user.enabled && user.federated?.issuer === issuer && oidc?.issuer !== next.issuer);
+  const usersAt = (issuer: string | undefined): UserRow[] =>
+    users.filter((user) => user.federated?.issuer === issuer && oidc?.issuer !== next.issuer);
   const kept = new Set(shutOut.map((one) => one.id));
   // A user that was disabled after it had been replaced says nothing about the person.
   const counts = (user: UserRow): boolean =>
     !oidc || user.federated?.issuer === oidc.issuer || kept.has(user.id);
   return {
-    losing: enabledAt(oidc?.issuer),
-    returning: enabledAt(next.issuer),
+    losing: usersAt(oidc?.issuer).filter(({ enabled }) => enabled),
+    returning: usersAt(next.issuer),
     disabled: users.filter((user) => !user.enabled && counts(user)),
   };
 };
@@ -71,7 +72,7 @@ export const previewSuccession = async (
   const out = new Set(namesOf(disabled));
   return {
     losing: namesOf(losing),
-    returning: namesOf(returning).filter((name) => !out.has(name)),
+    returning: namesOf(returning.filter(({ enabled }) => enabled)).filter((name) => !out.has(name)),
     disabled: [...out],
   };
 };
@@ -90,12 +91,13 @@ export const prepareSuccession = async (
   const notes = disabled.map(noteOf);
   const isOut = ({ name, email }: ShutOut): boolean =>
     notes.some((note) => isSame(note.name, name) || isSame(note.email, email));
-  // The tokens that ended with the issuer stay ended, and so do the credentials of someone who was disabled since.
+  // The tokens and credentials that ended with the issuer stay ended. Someone who was disabled since stays out.
   const revived = (row: UserRow): UserRow => ({
     ...row,
     enabled: row.enabled && !isOut(noteOf(row)),
     generation: row.generation + 1,
   });
+  await removeEndedCredentials(directory, returning);
   await mapLimit(returning, readsMax, ({ id, domainId }) =>
     directory.changing('user', id, () => directory.users.change(domainId, id, revived)),
   );

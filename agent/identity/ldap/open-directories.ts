@@ -11,12 +11,14 @@ import type { Formats } from '../../membership/formats.ts';
 import type { openLdap } from '../../outbound/ldap.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import type { Tables } from '../../table/port.ts';
+import { removeEndedCredentials } from '../credential-removal.ts';
 import type { Departures } from '../departures.ts';
 import type { Directory, DomainConfig } from '../directory.ts';
 import { badRequest, notFound } from '../error.ts';
 import { ldapReadMs, ldapSlowPassMs } from '../limits.ts';
 import { type DirectoryLogins, openDirectoryLogins } from './logins.ts';
 import { recordsOf } from './pass.ts';
+import { isFromDirectory } from './plan.ts';
 import { openServers } from './servers.ts';
 import { hasDirectory, type LdapSettings, ldapDefaults, ldapSettingsOf } from './settings.ts';
 import { openSync, type Sync } from './sync.ts';
@@ -81,6 +83,11 @@ export const openDirectories = ({
     formats.require('directories', 'use a directory');
     if (ldapSettingsOf(next(before))?.group_standard_classes)
       formats.require('groupClasses', 'use the ldap option group_standard_classes');
+    if (!hasDirectory(before) && hasDirectory(next(before)))
+      await removeEndedCredentials(
+        directory,
+        await directory.users.list(domainId, { rowsMax: Infinity, matches: isFromDirectory }),
+      );
     return configuring(domainId, write, isAccepted);
   };
 

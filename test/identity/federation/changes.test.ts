@@ -64,7 +64,7 @@ test.serial('a new issuer names the users that it replaces, and lets no disabled
 
   await enable(again, false);
   await enable(await logIn(next, 'b1', 'robert'), false);
-  t.regex(await add(first), /^2 users gain their former access again, .*: alice, bob\n/);
+  t.regex(await add(first), /^2 users gain their former roles again, .*: alice, bob\n/);
   t.is((await logIn(first, 'k1', 'kim')).status, 401);
   t.is((await logIn(first, 'b1', 'bob')).status, 401);
   t.is((await enter(alice.token)).status, 404);
@@ -79,3 +79,39 @@ test.serial('a new issuer names the users that it replaces, and lets no disabled
   t.is((await logIn(next, 'a1', 'renamed')).status, 401);
   t.is((await logIn(next, 'n1', 'newcomer')).status, 201);
 });
+
+test.serial(
+  'credentials end for good with their issuer or their source, and not with another change',
+  async (t) => {
+    const { first, next, add, logIn, enable, enter, must, host, oidc, domain_id, project } = await open(t);
+    const addAgain = async () => {
+      await must('PUT', providerPath, { identity_provider: { enabled: true, domain_id, oidc } });
+      await must('PUT', `${providerPath}/protocols/openid`, { protocol: { mapping_id: 'sso' } });
+    };
+    /** Whether alice's application credential and S3 key work after `change` and a new login. */
+    const outlast = async (name, change) => {
+      const alice = await logIn(first, 'a1', 'alice');
+      const { token } = await enter(alice.token);
+      const post = async (path, body) =>
+        Object.values(
+          (await host.call('POST', `/v3/users/${alice.user.id}/${path}`, { token, body })).body,
+        )[0];
+      const { id, secret } = await post('application_credentials', { application_credential: { name } });
+      const { access } = await post('credentials/OS-EC2', { tenant_id: project.id });
+      await change(alice);
+      t.is((await logIn(first, 'a1', 'alice')).status, 201);
+      const identity = { methods: ['application_credential'], application_credential: { id, secret } };
+      const { status } = await host.call('POST', '/v3/auth/tokens', { body: { auth: { identity } } });
+      return [status === 201, Boolean(await host.identity.ec2Secret(access).catch(() => false))];
+    };
+    t.deepEqual(await outlast('label', () => add(first, '--label', 'Corp')), [true, true]);
+    t.deepEqual(await outlast('removal', () => must('DELETE', providerPath).then(addAgain)), [false, false]);
+    const thereAndBack = async (alice) => {
+      await enable(alice, false);
+      await add(next);
+      await add(first);
+      await enable(alice, true);
+    };
+    t.deepEqual(await outlast('issuer', thereAndBack), [false, false]);
+  },
+);

@@ -101,7 +101,8 @@ test('leavers: removing the directory disables its users, and deleting the domai
   t.deepEqual(await working(), []);
   await configure();
   await pass(0);
-  t.deepEqual(await working(), lasting);
+  t.deepEqual(await working(), [], 'what has ended stays ended');
+  t.is((await company.login('ann')).status, 201);
   await asAdmin('PATCH', `/v3/domains/${domainId}`, { domain: { enabled: false } });
   t.is((await asAdmin('DELETE', `/v3/domains/${domainId}`)).status, 204);
   await pass();

@@ -26,6 +26,7 @@ import { checkBindings } from '../whole/laws/unlock.ts';
 import { buildSite, isAboutShape, populate, runTenants } from '../whole/prepare.ts';
 import { addDevices, deviceActions, offerDevices } from '../whole/workload/devices.ts';
 import { addLocalServer, evacuate, removeLocalServer } from '../whole/workload/evacuation.ts';
+import { addSource, checkSource, sourceActions } from '../whole/workload/login-changes.ts';
 import { operatorActions } from '../whole/workload/operator.ts';
 import { overlayActions, prepareOverlay } from '../whole/workload/overlay.ts';
 import { addCompany, checkPeople, peopleActions } from '../whole/workload/people.ts';
@@ -104,7 +105,7 @@ export const cloudScenario = ({
       if (random.chance(companyShare))
         await Promise.all([addCompany(cloud, random), addSyslog(cloud, random)]);
       const own = prng(world.seed ^ providerSalt);
-      if (own.chance(providerShare)) await addProvider(cloud);
+      if (own.chance(providerShare)) await Promise.all([addProvider(cloud), addSource(cloud)]);
       const forDevices = prng(world.seed ^ deviceSalt);
       if (forDevices.chance(deviceShare)) await addDevices(cloud);
       const forOverlay = prng(world.seed ^ overlaySalt);
@@ -121,6 +122,8 @@ export const cloudScenario = ({
           work(cloud, operatorActions, { restMs: 15 * secondMs, isOver: () => isOver }),
           cloud.company && work(cloud, peopleActions, { restMs: 6 * secondMs, isOver: () => isOver }),
           cloud.visitors && work(cloud, visitorActions, { restMs: 3 * secondMs, isOver: () => isOver, own }),
+          cloud.source &&
+            work(cloud, sourceActions, { restMs: 4 * secondMs, isOver: () => isOver, own: own.fork() }),
           cloud.hasDevices &&
             work(cloud, deviceActions, { restMs: 2 * secondMs, isOver: () => isOver, own: forDevices }),
           cloud.overlay &&
@@ -138,7 +141,7 @@ export const cloudScenario = ({
       if (cloud.hasDevices) await offerDevices(cloud, gpusPerHost);
       await working;
       if (cloud.hasDevices) await offerDevices(cloud, gpusPerHost);
-      const visiting = cloud.visitors && cloud.spawn(checkVisitors(cloud));
+      const visiting = cloud.visitors && cloud.spawn(Promise.all([checkVisitors(cloud), checkSource(cloud)]));
       if (cloud.company) await Promise.all([checkPeople(cloud), checkSyslog(cloud)]);
 
       const isExcused = ({ code }) =>

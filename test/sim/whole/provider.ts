@@ -6,6 +6,8 @@ import type { Host } from '../node.ts';
 import { pause } from './ailments.ts';
 
 export const issuer = 'https://login.invalid';
+/** The same people, under another name. */
+export const otherIssuer = 'https://new-login.invalid';
 
 /** PKCS #8 of an Ed25519 key whose seed is all zeros. */
 const der = Buffer.concat([Buffer.from('302e020100300506032b657004220420', 'hex'), Buffer.alloc(32)]);
@@ -24,19 +26,23 @@ export const signIn = ({ groups, codes, isAway }, url: string, name: string): st
 };
 
 /** The libraries compare a token's times with the real clock, so it never ends. */
-const idTokenOf = (claims): string => {
-  const parts = [{ alg: 'EdDSA' }, { iss: issuer, aud: 'shoal', iat: 0, exp: 4e9, ...claims }];
+const idTokenOf = (iss: string, claims): string => {
+  const parts = [{ alg: 'EdDSA' }, { iss, aud: 'shoal', iat: 0, exp: 4e9, ...claims }];
   const text = parts.map((part) => Buffer.from(JSON.stringify(part)).toString('base64url')).join('.');
   return `${text}.${sign(null, Buffer.from(text), key).toString('base64url')}`;
 };
 
-const answerOf = ({ codes }, path: string, form: URLSearchParams): Response => {
+const answerOf = ({ codes }, { origin: issuer, pathname: path }: URL, form: URLSearchParams): Response => {
   if (path === '/keys') return Response.json({ keys: [createPublicKey(key).export({ format: 'jwk' })] });
   if (path === '/token') {
     const challenge = hash('sha256', form.get('code_verifier'), 'base64url');
     const claims = codes.get(challenge);
     if (!codes.delete(challenge)) return Response.json({ error: 'invalid_grant' }, { status: 400 });
-    return Response.json({ token_type: 'Bearer', access_token: 'opaque', id_token: idTokenOf(claims) });
+    return Response.json({
+      token_type: 'Bearer',
+      access_token: 'opaque',
+      id_token: idTokenOf(issuer, claims),
+    });
   }
   return Response.json({
     issuer,
@@ -53,5 +59,5 @@ export const simFetch =
   async (url, { body = '' }) => {
     await pause(host, host.random.between(1, 50));
     if (provider.isAway) throw new ShoalError('UNREACHABLE', `The server ${issuer} does not answer`);
-    return answerOf(provider, new URL(url).pathname, new URLSearchParams(String(body)));
+    return answerOf(provider, new URL(url), new URLSearchParams(String(body)));
   };
