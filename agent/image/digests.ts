@@ -1,5 +1,6 @@
 /** The length and hashes of an image's bytes. */
 import { ShoalError } from '../../proto/error.ts';
+import { bytes as sizeText } from '../../proto/size-text.ts';
 import { type DigestTexts, openDigests } from '../chunk/digest/digest.ts';
 import { imageBytesMax } from './limits.ts';
 
@@ -14,7 +15,7 @@ export const checkImageSize = (bytes: number): void => {
   if (bytes > imageBytesMax)
     throw new ShoalError(
       'TOO_LARGE',
-      `The incoming image is too large: an image has at most ${imageBytesMax} bytes`,
+      `The incoming image is too large: an image has at most ${imageBytesMax} bytes (${sizeText(imageBytesMax)})`,
     );
 };
 

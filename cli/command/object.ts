@@ -8,7 +8,6 @@ import { hasCode, ShoalError } from '../../proto/error.ts';
 import type { Client } from '../client.ts';
 import { askFirst, mustAsk, withYes } from '../confirm.ts';
 import { mayOverwrite } from '../object/overwrite.ts';
-import { explainQuota } from '../object/quota.ts';
 import {
   accountOf,
   type Counter,
@@ -47,13 +46,11 @@ const putOne = async (api: Client, container: string, file: string, name: string
     );
   const put = () =>
     withProgress(file, found.size, (count) => putFile(api, objectAt(api, container, name), file, count));
-  await put()
-    .catch(async (error) => {
-      if (!hasCode(error, 'NOT_FOUND')) throw error;
-      await api.object.call('PUT /:account/:container', containerAt(api, container));
-      await put();
-    })
-    .catch(explainQuota(api, container));
+  await put().catch(async (error) => {
+    if (!hasCode(error, 'NOT_FOUND')) throw error;
+    await api.object.call('PUT /:account/:container', containerAt(api, container));
+    await put();
+  });
   return { container, name, file, bytes: found.size };
 };
 

@@ -62,8 +62,25 @@ const balancerRows = async ({ loadBalancer }: Client, id: string): Promise<Quota
   );
 };
 
+/** Swift's quotas on the number of objects and for one storage policy, where they are set. */
+const objectRows = async ({ object }: Client, projectId: string): Promise<QuotaRow[]> => {
+  const { headers } = await object.send('HEAD /:account', { account: `AUTH_${projectId}` });
+  return [...headers].flatMap(([name, limit]) => {
+    const [, unit, policy] = /^x-account-quota-(bytes|count)(?:-policy-(.+))?$/.exec(name) ?? [];
+    if (!unit || (unit === 'bytes' && !policy)) return [];
+    const prefix = policy ? `x-account-storage-policy-${policy}` : 'x-account';
+    const used = Number(headers.get(`${prefix}-${unit === 'bytes' ? 'bytes-used' : 'object-count'}`));
+    const meaning = `${unit === 'bytes' ? 'bytes of finished objects' : 'objects'}${policy ? ` of the policy ${policy}` : ''}`;
+    return rowOf('object', `object_${unit}${policy ? `_${policy}` : ''}`, meaning, {
+      limit: Number(limit),
+      used,
+    });
+  });
+};
+
 export const otherQuotas = async (api: Client, projectId: string): Promise<QuotaRow[]> => [
   ...(await diskRows(api, projectId)),
+  ...(await objectRows(api, projectId)),
   // As in `quotaCalls`, an older host or credential has no load balancers.
   ...(await balancerRows(api, projectId).catch((thrown: unknown) => {
     if (!hasCode(thrown, 'NOT_FOUND', 'NOT_AUTHENTICATED')) throw thrown;

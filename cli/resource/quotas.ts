@@ -60,7 +60,12 @@ export const allQuotas: readonly Quotas[] = [
   },
   {
     service: 'object',
-    resources: { object_bytes: ['--object-bytes <size>', 'bytes of all objects, with backups of volumes'] },
+    resources: {
+      object_bytes: [
+        '--object-bytes <size>',
+        'bytes of all objects, with unfinished uploads and backups of volumes',
+      ],
+    },
   },
   { service: 'loadBalancer', resources: { loadbalancer: ['--load-balancers <count>', 'load balancers'] } },
 ];

@@ -1,5 +1,6 @@
 /** What Compute would refuse only after the disks were sent, which may take hours. It still has the last word. */
 import { ShoalError } from '../error.ts';
+import { mebibytesText } from '../size-text.ts';
 import type { Client } from './client.ts';
 import type { FlavorChoice } from './flavor.ts';
 import { quoted } from './machine.ts';
@@ -28,6 +29,6 @@ export const checkQuota = async (api: Client, { vcpus, ram }: FlavorChoice): Pro
     if (limit >= 0 && used + needed > limit)
       throw new ShoalError(
         'FORBIDDEN',
-        `Quota exceeded for ${name}: the server needs ${needed}, and the project uses ${used} of ${limit}`,
+        `Quota exceeded for ${name}: the server needs ${needed}, and the project uses ${used} of ${name === 'ram' ? mebibytesText(limit) : limit}`,
       );
 };

@@ -4,6 +4,7 @@ import { createHmac, hash, randomBytes } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'ava';
+import { quotaCalls } from '../../proto/client/quotas.ts';
 import { storageHost } from '../fake/storage-host.ts';
 import { temporaryFolder } from '../image/serve.ts';
 import { serveS3, text } from './s3/serve.ts';
@@ -163,6 +164,27 @@ test('a multipart upload completes at the quota, and its parts then count once',
   t.regex((await s3('PUT', '/reef/more', { body })).text, /exceeds quota/);
   await s3('DELETE', '/reef/big');
   t.true(await ways.put());
+});
+
+test('a refusal names the limit that it has met, and an account shows the parts that count', async (t) => {
+  const { ways, swift, setQuota } = await serveAccount(t);
+  const refusal = async () => {
+    const answer = await swift('PUT', '/reef/more', {}, { body });
+    return `${answer.status} ${await answer.text()}`;
+  };
+  await ways['S3 part']();
+  const { headers } = await swift('HEAD', '');
+  t.deepEqual(
+    [headers.get('x-account-bytes-used'), headers.get('x-shoal-part-bytes-used')],
+    [`${bytes}`, `${bytes}`],
+  );
+  await setQuota(50 * 1024);
+  t.deepEqual(await quotaCalls.object.read({ object: { send: () => swift('HEAD', '') } }, 'p1'), {
+    object_bytes: { limit: 50 * 1024, used: 2 * bytes },
+  });
+  t.regex(await refusal(), /^413 .*Upload exceeds quota\. The project may hold 50\.0 KiB\./);
+  await swift('POST', '/reef', { 'X-Container-Meta-Quota-Count': '1' });
+  t.regex(await refusal(), /^413 .*Upload exceeds quota\. The container may hold 1 object\./);
 });
 
 test('a member cannot change the quota, however the header is spelled', async (t) => {

@@ -14,7 +14,7 @@ import type { Call } from '../../http/frame.ts';
 import { principalOf } from '../../http/port.ts';
 import { drawPassword } from '../create/create-server.ts';
 import { checkGrowth } from '../disk/root-growth.ts';
-import { checkRootFits } from '../disk/root-size.ts';
+import { checkRootFits, smallerRoot } from '../disk/root-size.ts';
 import { bad, badRequestOn } from '../errors.ts';
 import { checkFlavorSpecs, checkPropertiesAgree, checkWithFlavor } from '../hardware/flavor-hardware.ts';
 import { resolveHardware, withChosen } from '../hardware/image-hardware.ts';
@@ -162,7 +162,7 @@ const resize: Act<Resize> = async (context, request, { flavorRef, 'OS-DCF:diskCo
   if (flavor.id === server.flavor.id && hasSameDevices)
     throw bad('When resizing, instances must change flavor!');
   if (server.image.id !== '' && flavor.diskGiB < server.flavor.diskGiB)
-    throw bad('Cannot resize to a flavor with a smaller root disk.');
+    throw smallerRoot(server.flavor.diskGiB);
   if (flavor.ephemeralGiB !== server.flavor.ephemeralGiB)
     throw bad('Cannot resize to a flavor with another ephemeral disk size.');
   checkMemoryFits((await findSourceImage(context, server))?.minRamMiB ?? 0, flavor);

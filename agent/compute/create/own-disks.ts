@@ -22,7 +22,9 @@ const blankDisks = (mapped: readonly Mapping[], allowed: number, what: string): 
   const disks: Blank[] =
     mapped.length > 0 ? mapped.map(({ size = allowed, tag }) => ({ size, tag })) : [{ size: allowed }];
   if (disks.reduce((sum, { size }) => sum + size, 0) > allowed)
-    throw badMapping(`The ${what} disks are larger than the flavor allows.`);
+    throw badMapping(
+      `The ${what} disks are larger than the flavor allows: ${allowed} ${what === 'swap' ? 'MiB' : 'GiB'}.`,
+    );
   return disks.filter(({ size }) => size > 0);
 };
 

@@ -2,6 +2,7 @@
 import { mkdir, mkdtemp, open, rm, statfs, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ShoalError } from '../../../proto/error.ts';
+import { bytes as sizeText } from '../../../proto/size-text.ts';
 import { GiB, KiB, MiB, secondMs } from '../../../proto/units.ts';
 import { isDiskFull } from '../../base/disk-full.ts';
 import { runConfined } from '../../base/run-confined.ts';
@@ -70,7 +71,7 @@ export const openWorkspace = async (
   const tooLarge = (): ShoalError =>
     unusable(
       outputBytes < outputGiB * GiB
-        ? `it unpacks to more than fits on a disk of ${diskBytesMax} bytes`
+        ? `it unpacks to more than fits on a disk of ${sizeText(diskBytesMax)}`
         : `it unpacks to more than the limit of ${outputGiB} GiB`,
     );
   const noRoom = (): ShoalError => new ShoalError('DISK_FULL', "it does not fit on this host's disk");

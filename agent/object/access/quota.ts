@@ -5,6 +5,7 @@
  */
 import type { IncomingHttpHeaders } from 'node:http';
 import { ShoalError } from '../../../proto/error.ts';
+import { bytes as sizeText } from '../../../proto/size-text.ts';
 import type { Amounts } from '../../flow/reservations.ts';
 import type { Tally } from '../../table/port.ts';
 import type { AccountSums } from '../container/account-sums.ts';
@@ -21,19 +22,39 @@ export const checkQuotaValues = (metadata: Metadata): void => {
       throw new ShoalError('BAD_REQUEST', `Invalid ${name === 'quota-bytes' ? 'bytes' : 'count'} quota.`);
 };
 
-export const overQuota = (): ShoalError => new ShoalError('TOO_LARGE', 'Upload exceeds quota.');
-
 export const hasQuota = (metadata: Metadata): boolean =>
   metadata['quota-bytes'] !== undefined || metadata['quota-count'] !== undefined;
 
-/** What may still be added: negative over a quota, and infinite without one. `suffix` is that of the quotas' names. */
-export const leftUnder = (quotas: Metadata, used: Tally, suffix = ''): Amounts => ({
-  count: (numberOf(quotas[`quota-count${suffix}`]) ?? Infinity) - used.rows,
-  bytes: (numberOf(quotas[`quota-bytes${suffix}`]) ?? Infinity) - used.weight,
-});
+/** One quota that is set, and how much of it is taken. */
+export interface Limit {
+  /** For the refusal. */
+  readonly owner: string;
+  readonly unit: keyof Amounts;
+  readonly most: number;
+  readonly used: number;
+}
 
-export const fits = (added: Amounts, left: Amounts): boolean =>
-  added.count <= left.count && added.bytes <= left.bytes;
+/** `suffix` is that of the quotas' names. */
+export const limitsOf = (owner: string, quotas: Metadata, used: Tally, suffix = ''): Limit[] =>
+  (['bytes', 'count'] as const).flatMap((unit) => {
+    const most = numberOf(quotas[`quota-${unit}${suffix}`]);
+    return most === undefined ? [] : { owner, unit, most, used: unit === 'bytes' ? used.weight : used.rows };
+  });
+
+/** Undefined if it fits. The first sentence is Swift's. It does not give the usage, which a writer may not be allowed to read. */
+export const quotaRefusal = (limits: readonly Limit[], added: Amounts): ShoalError | undefined => {
+  const passed = limits.find(({ unit, most, used }) => used + added[unit] > most);
+  if (!passed) return undefined;
+  const { owner, unit, most } = passed;
+  const amount = unit === 'bytes' ? sizeText(most) : `${most} object${most === 1 ? '' : 's'}`;
+  return new ShoalError('TOO_LARGE', `Upload exceeds quota. The ${owner} may hold ${amount}.`);
+};
+
+/** Throws TOO_LARGE. */
+export const requireFit = (limits: readonly Limit[], added: Amounts): void => {
+  const refusal = quotaRefusal(limits, added);
+  if (refusal) throw refusal;
+};
 
 const quotaHeader = /^x-(remove-)?account-(meta-)?(quota-(?:bytes|count)(?:-policy-.+)?)$/;
 const legacyName = 'quota-bytes';
@@ -81,10 +102,12 @@ export const quotasOf = ({ metadata, quotas = {} }: Pick<AccountRow, 'metadata' 
   return { ...quotas, ...(bytes === undefined ? {} : { [legacyName]: bytes }) };
 };
 
-/** What may still be added to the account under that policy. */
-export const leftInAccount = (quotas: Metadata, sums: AccountSums, policy: string): Amounts => {
+/** Those that bound a write to the account under that policy. */
+export const accountLimits = (quotas: Metadata, sums: AccountSums, policy: string): Limit[] => {
   const of = sums.byPolicy.get(policy) ?? { objects: 0, bytes: 0 };
-  const whole = leftUnder(quotas, { rows: sums.objects, weight: sums.bytes });
-  const own = leftUnder(quotas, { rows: of.objects, weight: of.bytes }, `-policy-${policy}`);
-  return { count: Math.min(whole.count, own.count), bytes: Math.min(whole.bytes, own.bytes) };
+  const owner = `project's containers of the policy ${policy}`;
+  return [
+    ...limitsOf('project', quotas, { rows: sums.objects, weight: sums.bytes }),
+    ...limitsOf(owner, quotas, { rows: of.objects, weight: of.bytes }, `-policy-${policy}`),
+  ];
 };

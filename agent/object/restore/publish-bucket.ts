@@ -8,7 +8,7 @@ import type { ContentStore } from '../../chunk/port.ts';
 import type { ReadQuota } from '../../flow/reservations.ts';
 import { requireRoom } from '../../membership/storage-room.ts';
 import { walkRows } from '../../table/rows/walk-rows.ts';
-import { quotasOf } from '../access/quota.ts';
+import { accountLimits, quotaRefusal, quotasOf } from '../access/quota.ts';
 import { openBucketNames } from '../container/bucket-names.ts';
 import type { Context } from '../context.ts';
 import { openReleases } from '../gc/release.ts';
@@ -120,25 +120,8 @@ const quotaOf =
     const account = await context.records.accounts.get(project, accountKey);
     const [quotas, policy] = [account ? quotasOf(account) : {}, policyOf(container)];
     if (Object.keys(quotas).length === 0) return () => undefined;
-    const all = await quotaSums(context, project);
-    return ({ bytes }) => {
-      for (const [suffix, used] of [
-        ['', all],
-        [`-policy-${policy}`, all.byPolicy.get(policy)],
-      ] as const)
-        for (const [name, total] of [
-          ['bytes', (used?.bytes ?? 0) + bytes],
-          ['count', (used?.objects ?? 0) + count],
-        ] as const) {
-          const limit = quotas[`quota-${name}${suffix}`];
-          if (limit !== undefined && total > Number(limit))
-            return new ShoalError(
-              'TOO_LARGE',
-              `The bucket exceeds the account's quota-${name}${suffix} of ${limit}`,
-            );
-        }
-      return undefined;
-    };
+    const limits = accountLimits(quotas, await quotaSums(context, project), policy);
+    return ({ bytes }) => quotaRefusal(limits, { count, bytes });
   };
 
 /** Before anything is copied. Throws TOO_LARGE and DISK_FULL. */

@@ -104,7 +104,7 @@ const copyOnce = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer> => {
   if (thing.bytes > objectBytesMax)
     throw s3Error(
       'InvalidRequest',
-      'The specified copy source is larger than the maximum allowable size for a copy source',
+      `The specified copy source is larger than the maximum allowable size for a copy source: ${objectBytesMax}`,
     );
   const source = { place: placeIn(bucket, from.key), row: named, versionId: from.versionId };
   const asked = writeCheck(ask);

@@ -1,5 +1,6 @@
 /** Accounts: one for each project, there from the start. */
 import { ShoalError } from '../../../proto/error.ts';
+import { partBytesHeader } from '../../../proto/rest/object.ts';
 import type { ApiAnswer } from '../../http/port.ts';
 import { isReseller } from '../access/access.ts';
 import { defaultDomain } from '../access/access-list.ts';
@@ -14,6 +15,7 @@ import { policyNames, policyOf } from '../model/policy.ts';
 import { accountOf } from '../name.ts';
 import { accountKey } from '../records.ts';
 import { listingTime, timestampText } from '../time.ts';
+import { partBytesOf } from '../use-case/room.ts';
 import { type Ask, type Asked, asked, isTrue, queryText, readLimit, record } from './ask.ts';
 import { type ListingItem, listingFormat, listingText, listingType } from './listing-text.ts';
 import { keyTimes } from './shared-keys.ts';
@@ -60,7 +62,18 @@ export const headAccount = async (context: Context, request: Ask): Promise<ApiAn
   const ask = asked(request);
   await authorize(context, 'readAccount', ask.path, ask.caller);
   const format = listingFormat(request.query, request.headers.accept);
-  return { headers: { ...(await accountHeaders(context, ask)), 'Content-Type': listingType[format] } };
+  const [headers, parts] = await Promise.all([
+    accountHeaders(context, ask),
+    partBytesOf(context, ask.path.project),
+  ]);
+  const partBytes = parts.values().reduce((sum, bytes) => sum + bytes, 0);
+  return {
+    headers: {
+      ...headers,
+      ...(partBytes > 0 && { [partBytesHeader]: String(partBytes) }),
+      'Content-Type': listingType[format],
+    },
+  };
 };
 
 const endsWithin = (prefix: string, delimiter: string, name: string): string | undefined => {

@@ -1,6 +1,7 @@
 /** PUT of an object. */
 
 import { ShoalError } from '../../../proto/error.ts';
+import { bytes as sizeText } from '../../../proto/size-text.ts';
 import type { ApiAnswer } from '../../http/port.ts';
 import { authorize, type Context, checkNotDenied } from '../context.ts';
 import { objectBytesMax } from '../limits.ts';
@@ -28,7 +29,7 @@ const announcedBytes = (request: Ask): number | undefined => {
   if (Number(length) > objectBytesMax)
     throw new ShoalError(
       'TOO_LARGE',
-      `Your request is too large: an object has at most ${objectBytesMax} bytes`,
+      `Your request is too large: an object has at most ${objectBytesMax} bytes (${sizeText(objectBytesMax)})`,
     );
   return Number(length);
 };

@@ -5,11 +5,19 @@
 
 import { mapLimit } from '../../base/map-limit.ts';
 import { chunkBytesMax } from '../../chunk/limits.ts';
-import type { Amounts, EndReservation, ReadQuota } from '../../flow/reservations.ts';
+import type { EndReservation, ReadQuota } from '../../flow/reservations.ts';
 import { areRecordDisksFull, requireRoom, whileRoom } from '../../membership/storage-room.ts';
 import type { Tally } from '../../table/port.ts';
 import { walkRows } from '../../table/rows/walk-rows.ts';
-import { fits, hasQuota, leftInAccount, leftUnder, overQuota, quotasOf } from '../access/quota.ts';
+import {
+  accountLimits,
+  hasQuota,
+  type Limit,
+  limitsOf,
+  quotaRefusal,
+  quotasOf,
+  requireFit,
+} from '../access/quota.ts';
 import { type AccountSums, accountSums } from '../container/account-sums.ts';
 import type { Context } from '../context.ts';
 import { listingPageRows, objectBytesMax, talliesInFlightMax } from '../limits.ts';
@@ -44,23 +52,27 @@ const partBytesIn = async ({ records }: Context, id: ContainerRow['id']): Promis
   return bytes;
 };
 
-/** The parts of unfinished multipart uploads count too. They are read first, because a completion moves them to the objects. */
-export const quotaSums = async (context: Context, project: string): Promise<AccountSums> => {
+/** Of unfinished multipart uploads, by container id. */
+export const partBytesOf = async (context: Context, project: string): Promise<Map<string, number>> => {
   const partBytes = new Map<string, number>();
   await mapLimit(context.containers.walk(project), talliesInFlightMax, async ({ id }) => {
     partBytes.set(id, await partBytesIn(context, id));
   });
-  return accountSums(context.containers, project, partBytes);
+  return partBytes;
 };
+
+/** The parts of unfinished multipart uploads count too. They are read first, because a completion moves them to the objects. */
+export const quotaSums = async (context: Context, project: string): Promise<AccountSums> =>
+  accountSums(context.containers, project, await partBytesOf(context, project));
 
 const tallyOf = async ({ containers }: Context, container: ContainerRow): Promise<Tally> =>
   (await containers.tallies([container]))[0] ?? { rows: 0, weight: 0 };
 
-const leftInContainer = async (context: Context, container: ContainerRow): Promise<Amounts> => {
+const containerLimits = async (context: Context, container: ContainerRow): Promise<Limit[]> => {
   const partBytes =
     container.metadata['quota-bytes'] === undefined ? 0 : await partBytesIn(context, container.id);
   const { rows, weight } = await tallyOf(context, container);
-  return leftUnder(container.metadata, { rows, weight: weight + partBytes });
+  return limitsOf('container', container.metadata, { rows, weight: weight + partBytes });
 };
 
 /** Small parts that came side by side each found room, so their sum is held to the container's quota. The check throws TOO_LARGE. */
@@ -69,45 +81,43 @@ export const completionCheck = async (
   container: ContainerRow,
 ): Promise<(parts: readonly { readonly bytes: number }[]) => void> => {
   if (!hasQuota(container.metadata)) return () => {};
-  const left = leftUnder(container.metadata, await tallyOf(context, container));
-  return (parts) => {
-    if (!fits({ count: 1, bytes: parts.reduce((sum, { bytes }) => sum + bytes, 0) }, left)) throw overQuota();
-  };
+  const limits = limitsOf('container', container.metadata, await tallyOf(context, container));
+  return (parts) => requireFit(limits, { count: 1, bytes: parts.reduce((sum, { bytes }) => sum + bytes, 0) });
 };
 
 /** The quotas of a container, or those of an account. */
 interface Bound {
   /** Where its writers queue. */
   readonly queue: string;
-  readLeft(): Promise<Amounts>;
+  readLimits(): Promise<readonly Limit[]>;
 }
 
 const boundsOf = (context: Context, { place: { project }, container, account }: Destination): Bound[] => {
   const bounds: Bound[] = [];
   const quotas = account ? quotasOf(account) : {};
   if (hasQuota(container.metadata))
-    bounds.push({ queue: container.id, readLeft: () => leftInContainer(context, container) });
+    bounds.push({ queue: container.id, readLimits: () => containerLimits(context, container) });
   if (Object.keys(quotas).length > 0)
     bounds.push({
       queue: project,
-      readLeft: async () => leftInAccount(quotas, await quotaSums(context, project), policyOf(container)),
+      readLimits: async () => accountLimits(quotas, await quotaSums(context, project), policyOf(container)),
     });
   return bounds;
 };
 
 const quotaReader =
-  ({ readLeft }: Bound): ReadQuota =>
+  ({ readLimits }: Bound): ReadQuota =>
   async () => {
-    const left = await readLeft();
-    return (added) => (fits(added, left) ? undefined : overQuota());
+    const limits = await readLimits();
+    return (added) => quotaRefusal(limits, added);
   };
 
-const widened = ({ queue, readLeft }: Bound, spareBytes: number): Bound => ({
+const widened = ({ queue, readLimits }: Bound, spareBytes: number): Bound => ({
   queue,
-  async readLeft() {
-    const { count, bytes } = await readLeft();
-    return { count, bytes: bytes + spareBytes };
-  },
+  readLimits: async () =>
+    (await readLimits()).map((limit) =>
+      limit.unit === 'bytes' ? { ...limit, used: limit.used - spareBytes } : limit,
+    ),
 });
 
 /** `bytes` is the announced length, if there is one. Throws TOO_LARGE and DISK_FULL. */
@@ -118,20 +128,23 @@ export const withRoom = async <Result>(
   write: (room: Room) => Promise<Result>,
 ): Promise<Result> => {
   requireRoom(context.members, action);
-  const bounds: (Bound & { readonly left: Amounts })[] = [];
+  const bounds: (Bound & { readonly limits: readonly Limit[] })[] = [];
   const added = { count: 1, bytes: bytes ?? 0 };
   for (let bound of boundsOf(context, destination)) {
-    let left = await bound.readLeft();
-    if (!fits(added, left) && destination.spareBytes) {
+    let limits = await bound.readLimits();
+    if (quotaRefusal(limits, added) && destination.spareBytes) {
       bound = widened(bound, await destination.spareBytes());
-      left = await bound.readLeft();
+      limits = await bound.readLimits();
     }
-    if (!fits(added, left)) throw overQuota();
-    bounds.push({ ...bound, left });
+    requireFit(limits, added);
+    bounds.push({ ...bound, limits });
   }
-  const bytesMax = Math.min(objectBytesMax, ...bounds.map(({ left }) => left.bytes));
+  const byteLimits = bounds.flatMap(({ limits }) => limits.filter(({ unit }) => unit === 'bytes'));
+  const bytesMax = Math.min(objectBytesMax, ...byteLimits.map(({ most, used }) => most - used));
   const boundsNear = (length: number): readonly Bound[] =>
-    bounds.filter(({ left }) => !fits({ count: smallWriteRatio, bytes: length * smallWriteRatio }, left));
+    bounds.filter(({ limits }) =>
+      quotaRefusal(limits, { count: smallWriteRatio, bytes: length * smallWriteRatio }),
+    );
 
   const ends: EndReservation[] = [];
   const reserve = async (length: number): Promise<void> => {
@@ -147,7 +160,7 @@ export const withRoom = async <Result>(
     let length = 0;
     for await (const piece of whileRoom(context.members, action, source)) {
       length += piece.length;
-      if (length > bytesMax && bytesMax < objectBytesMax) throw overQuota();
+      requireFit(byteLimits, { count: 1, bytes: length });
       yield piece;
     }
     await take(length);

@@ -1,9 +1,10 @@
 /** Storing an object for a caller: access, quotas, what its container does with old versions, then the upload. */
 
+import { ShoalError } from '../../../proto/error.ts';
+import { bytes as sizeText } from '../../../proto/size-text.ts';
 import { isKeptAs } from '../../chunk/content/kept-as.ts';
 import { isAnyRecordDiskTight } from '../../membership/storage-room.ts';
 import type { Caller } from '../access/access-list.ts';
-import { overQuota } from '../access/quota.ts';
 import { type Context, openPlace } from '../context.ts';
 import { aheadBytesMax, inRowBytesMax, objectBytesMax } from '../limits.ts';
 import { codeFor } from '../model/policy.ts';
@@ -182,7 +183,8 @@ export const copyInto = async (
     !rest.lock &&
     rest.storageClass === row.storageClass;
   return withRoom(context, target, row.bytes, async (room) => {
-    if (room.bytesMax < row.bytes) throw overQuota();
+    if (row.bytes > objectBytesMax)
+      throw new ShoalError('TOO_LARGE', `Cannot copy more than ${sizeText(objectBytesMax)} in one piece`);
     await room.take();
     if (container.archive) await archiveObject(context, place, container.archive);
     if (!isInPlace) return context.objects.copy(from.place, place, factsOf, { ...rest, judged: row });

@@ -156,7 +156,7 @@ export const restoreVolume = async (
   requireUnattached(volume, 'be restored to');
   if (volume.sizeGib < backup.sizeGib)
     throw invalidVolume(
-      `Volume size ${volume.sizeGib} is too small to restore backup of size ${backup.sizeGib}.`,
+      `Volume size ${volume.sizeGib} is too small to restore backup of size ${backup.sizeGib} GiB.`,
     );
   const { isBootable, imageMetadata, metadata } = backup.volume;
   await begin(

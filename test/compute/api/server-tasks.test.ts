@@ -112,7 +112,7 @@ test('a resize needs another flavor that holds the disks and suits the image', a
     [/400 Flavor x/, 'x'],
     [/400 .*must change flavor/, 42],
     [/^409/, 42, { vmState: 'paused' }],
-    [/400 .*smaller root disk/, 84, large],
+    [/400 .*smaller root disk. It needs at least \d+ GiB/, 84, large],
     [/400 .*ephemeral/, 84, { flavor: { ...aFlavor, ephemeralGiB: 1 } }],
     [/400 .*memory is too small/, 84, { image: { id: await imageWith({}, { minRamMiB: 193 }) } }],
     [/400 .*hw:sound_model/, 1],

@@ -1,5 +1,6 @@
 /** The launch form's fields for the system and the size. */
 import { smallestFlavor } from '../../../../proto/client/launch.ts';
+import { mebibytesText } from '../../../../proto/size-text.ts';
 import { openUpload } from '../images/image-forms.ts';
 import { buttons } from '../ui/action.ts';
 import { type Field, type Option, optionsOf, type Values } from '../ui/field.ts';
@@ -24,6 +25,12 @@ const notes: Partial<Record<Source['kind'], string>> = {
 const fits = (flavor: Flavor | undefined, source: Source | undefined): boolean => {
   const { ram = 0, disk = 0 } = leastFor(source);
   return !flavor || (flavor.ram >= ram && (flavor.disk === 0 ? source?.kind !== 'iso' : flavor.disk >= disk));
+};
+
+const tooSmall = (source: Source | undefined): string => {
+  const { ram, disk } = leastFor(source);
+  const needs = [ram && `${mebibytesText(ram)} of memory`, disk && `${disk} GiB of disk`].filter(Boolean);
+  return `This size has too little disk or memory for the image, which needs ${needs.join(' and ') || 'a disk'}.`;
 };
 
 /** If none is likely to be large enough, the largest that the API takes, or any to start from. */
@@ -93,7 +100,7 @@ export const machineFields = (
       check: (id, values) =>
         !hasOwnNumbers(values) &&
         !fits(flavorOf(id), sourceOf(values.source)) &&
-        'This size has too little disk or memory for the image.',
+        tooSmall(sourceOf(values.source)),
     },
     ...customSizeFields<MachineName>({
       isAllowed: hasCustomSizes,

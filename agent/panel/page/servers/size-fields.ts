@@ -1,6 +1,7 @@
 /** The fields for any number of vCPUs, and any size of memory and disk. */
 import { parseSizeField, type WantedSize } from '../../../../proto/client/size.ts';
 import { type Size, sizeFields } from '../../../../proto/custom-size.ts';
+import { mebibytesText } from '../../../../proto/size-text.ts';
 import type { Field, Values } from '../ui/field.ts';
 
 export type SizeName = keyof Size;
@@ -39,7 +40,7 @@ export const diskField = <Name extends string>(name: Name, label: string, leastG
   label,
   check(text) {
     try {
-      return parseTypedSize('disk', text) < leastGiB && `It needs at least ${leastGiB}.`;
+      return parseTypedSize('disk', text) < leastGiB && `It needs at least ${leastGiB} GiB.`;
     } catch (error) {
       return (error as Error).message;
     }
@@ -72,7 +73,11 @@ export const customSizeFields = <Name extends string>({
       try {
         const [value, least = 0] = [parseTypedSize(name, text), leastOf(values)[name]];
         // A disk of 0 takes the image's size.
-        return value > 0 && value < least && `It needs at least ${least}.`;
+        return (
+          value > 0 &&
+          value < least &&
+          `It needs at least ${name === 'ram' ? mebibytesText(least) : `${least} GiB`}.`
+        );
       } catch (error) {
         return (error as Error).message;
       }
