@@ -6,7 +6,7 @@ import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import type { Command } from 'commander';
 import { makeFolderSync } from '../../agent/base/durable-path.ts';
-import { lanAddressOf } from '../../proto/client/lan.ts';
+import { hasUnmanagedPort, lanAddressOf } from '../../proto/client/lan.ts';
 import { addressesOf } from '../../proto/client/launch.ts';
 import { pollUntil } from '../../proto/client/wait.ts';
 import { ShoalError } from '../../proto/error.ts';
@@ -59,6 +59,11 @@ const isThisMachine = (host: string): boolean =>
     .flat()
     .some((own) => own?.address === host.replace(/^\[|\]$/g, ''));
 
+const keyHint = ({ key_name }: Server): string => {
+  const file = ownKeyFor(key_name);
+  return file === undefined ? '' : ` with the key ${JSON.stringify(file)}`;
+};
+
 const findTarget = async (api: Client, server: Server, options: SshOptions): Promise<Target> => {
   const refusal = (reason: string): ShoalError =>
     new ShoalError('CONFLICT', `Cannot connect to server "${server.name}": ${reason}`);
@@ -72,7 +77,12 @@ const findTarget = async (api: Client, server: Server, options: SshOptions): Pro
     addressesOf(server, options.fixedIp ? 'fixed' : 'floating')[0] ?? (await lanAddressOf(api, server.id));
   if (address !== undefined) return { address, port: 22 };
   if (server.status === 'UNKNOWN') throw refusal('its host is down');
-  if (addressesOf(server, 'fixed').length === 0) throw refusal('it has no address');
+  if (addressesOf(server, 'fixed').length === 0)
+    throw refusal(
+      (await hasUnmanagedPort(api, server.id))
+        ? `the LAN gives it its address, which shoal does not know. Look it up in the LAN's DHCP server or with "shoal server console ${server.id}", and then run ssh${keyHint(server)}`
+        : 'it has no address',
+    );
   throw refusal(
     `it has no floating IP. Add one with "shoal floating-ip create --server ${server.id}", or use --fixed-ip`,
   );

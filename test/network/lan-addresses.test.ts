@@ -5,6 +5,7 @@ import { fixedFormats } from '../../agent/membership/formats.ts';
 import { ensureNetwork } from '../../cli/launch/network.ts';
 import { connectLan, planLan } from '../../cli/network/lan.ts';
 import { specOf } from '../../cli/server/create.ts';
+import { runSsh } from '../../cli/server/ssh.ts';
 import { shareNetwork } from '../../proto/client/lan.ts';
 import { createServer } from '../../proto/client/launch.ts';
 import { defaultExternalNetwork, neutron, parsePool } from '../../proto/client/network.ts';
@@ -100,6 +101,14 @@ test('launch uses a LAN without a range, and a range that is added says that it 
   await connect(range);
   t.regex(said.join(''), /still leaves.*no security groups.*--dhcp shoal/);
   t.like(await boot(), { fixedIps: [], portSecurity: false });
+});
+
+test('ssh says that the LAN gives a server its address', async (t) => {
+  const { member, boot } = await start(t, undefined, { dhcp: 'lan' });
+  const { deviceId: id } = await boot();
+  await t.throwsAsync(runSsh(member, { id }, [], { timeout: 0 }), {
+    message: /the LAN gives it its address.*server console/,
+  });
 });
 
 test('only a physical network is unmanaged, and only once every host knows that', async (t) => {
