@@ -5,7 +5,7 @@ import { flavorForResize, growsInPlace } from '../../proto/client/size.ts';
 import { ShoalError } from '../../proto/error.ts';
 import type { Discard } from '../../proto/rest/discards.ts';
 import type { Client } from '../client.ts';
-import { askFirst, mustAsk, withYes } from '../confirm.ts';
+import { askFirst, isAtTerminal, mustAsk, withYes } from '../confirm.ts';
 import { images } from '../image/images.ts';
 import { printList, say } from '../output.ts';
 import { find, findId } from '../resource/kind.ts';
@@ -62,7 +62,7 @@ const verbs: Readonly<Record<string, Verb>> = {
   unshelve: plain('unshelve', 'start a shelved server on any host'),
   resize: {
     description:
-      'restart a server with another flavor or size, then confirm or revert; --disk alone grows a replicated disk while it runs',
+      'restart a server with another flavor or size, then confirm or revert; in a terminal, --disk alone grows a replicated disk while it runs',
     addOptions: (command) => requireSize(withSizeOptions(command, "the server's own")),
     async body(options, api, serverId) {
       const size = wantedSize(options);
@@ -70,7 +70,12 @@ const verbs: Readonly<Record<string, Verb>> = {
       const flavor = size ? await flavorForResize(api, serverId, size, named) : named;
       if (named || !flavor || !(await growsInPlace(api, serverId, flavor)))
         return { resize: { flavorRef: flavor?.id } };
-      return { 'shoal-growRootDisk': { flavorRef: flavor.id } };
+      if (isAtTerminal()) return { 'shoal-growRootDisk': { flavorRef: flavor.id } };
+      // A script may wait for VERIFY_RESIZE, or revert.
+      say(
+        'Note: without a terminal this is an ordinary resize. In a terminal, the disk grows without a restart.',
+      );
+      return { resize: { flavorRef: flavor.id } };
     },
   },
   confirm: plain('confirmResize', 'keep the result of a resize or migration'),
@@ -121,7 +126,7 @@ export const actionCommands = (server: Command): void => {
     if (discard) withYes(command);
     changing(command, servers, async (api, [wanted = ''], options: Options) => {
       const { id } = await find(api, servers, wanted);
-      // Scripts confirm every resize.
+      // A script that is run from a terminal confirms every resize.
       const growth = name === 'confirm' || name === 'revert' ? await lastGrowth(api, id) : undefined;
       if (growth && name === 'revert')
         throw new ShoalError(
