@@ -34,6 +34,10 @@ export const accessNote = (text: string): string => labels.access + text;
 export const isMissingNote = (note: string): boolean => note.startsWith(labels.missing);
 const isAccessNote = (note: string): boolean => note.startsWith(labels.access);
 
+/** For a loss beside what was asked for, which does not make that incomplete. */
+export const asideNote = (note: string): string =>
+  isMissingNote(note) ? note.slice(labels.missing.length) : note;
+
 export const resultOf = (copied: readonly Copied[]): CopyResult => {
   const whole: Record<string, number> = {};
   const lists = { missing: [] as string[], changed: [] as string[], access: [] as string[] };

@@ -1,5 +1,6 @@
-/** The results of the two kinds of restore: into a running cluster, and of a whole cloud. */
+/** The results of a restore into a running cluster, of a whole cloud's, and of a drill. */
 import { type Copied, type CopyResult, missingNote, printable, resultOf } from './copy-result.ts';
+import type { DrillResult } from './rest/cluster/backup-drill.ts';
 import type { RestoredItem, ShownRestore } from './rest/cluster/backup-restore.ts';
 import type { RestoreNote, RestoreReport } from './restore.ts';
 
@@ -55,3 +56,19 @@ export const reportResult = (
     whole: Object.fromEntries(whole.filter(([, count]) => count > 0)),
   };
 };
+
+/** A drill's record has the lists of its restore, if that has ended. Its status is decided after them. */
+export const drillResult = ({
+  status,
+  reason,
+  whole = {},
+  missing = [],
+  changed = [],
+  access = [],
+}: DrillResult): CopyResult => ({
+  isComplete: status === 'passed',
+  whole,
+  missing: status === 'failed' && missing.length === 0 ? [reason] : missing,
+  changed,
+  access,
+});

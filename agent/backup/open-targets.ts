@@ -6,6 +6,7 @@
 import type { CheckResult } from '../../proto/finding.ts';
 import { secondMs } from '../../proto/units.ts';
 import type { Api } from '../http/frame.ts';
+import type { Journal } from '../journal/port.ts';
 import { openDuty } from '../membership/duty.ts';
 import type { Formats } from '../membership/formats.ts';
 import type { Members } from '../membership/port.ts';
@@ -49,6 +50,7 @@ export const openBackupTargets = (parts: {
   readonly roster: Pick<OwnRoster, 'tale' | 'position'>;
   readonly formats: Pick<Formats, 'require' | 'has'>;
   readonly http: Api;
+  readonly journal: Pick<Journal, 'append'>;
   readonly clusterId: string;
   readonly directory: string;
   readonly stopping: AbortSignal;

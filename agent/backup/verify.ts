@@ -1,9 +1,11 @@
 /** Reads a backup back, on the host that was asked. Its progress is in the target's register, so any host can show it. */
+import { briefResult, type CopyResult, missingNote, resultOf } from '../../proto/copy-result.ts';
 import { asShoalError, hasCode, ShoalError } from '../../proto/error.ts';
 import { newHexId } from '../../proto/ids.ts';
 import type { Verification } from '../../proto/rest/cluster/backup-target.ts';
 import { secondMs } from '../../proto/units.ts';
 import { openLease } from '../flow/lease.ts';
+import type { Journal } from '../journal/port.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import { startReconciler } from '../runtime/reconciler.ts';
 import type { Archive } from './archive/port.ts';
@@ -35,16 +37,15 @@ export interface Verifier {
   stopped(): Promise<unknown>;
 }
 
+const resultFor = (losses: readonly string[]): CopyResult =>
+  briefResult(resultOf([{ countsAs: 'backup', notes: losses.map(missingNote) }]));
+
 export const shown = ({ verification }: Check, nowMs: number): Verification | undefined => {
   if (!verification) return undefined;
   const { renewedAtMs, ...rest } = verification;
   if (rest.state !== 'running' || nowMs - renewedAtMs < leaseMs) return rest;
-  return {
-    ...rest,
-    state: 'failed',
-    endedAtMs: renewedAtMs,
-    errors: ['Its host has stopped. Verify again', ...rest.errors],
-  };
+  const errors = ['Its host has stopped. Verify again', ...rest.errors];
+  return { ...rest, state: 'failed', endedAtMs: renewedAtMs, errors, result: resultFor(errors) };
 };
 
 export const openVerifier = (parts: {
@@ -52,6 +53,7 @@ export const openVerifier = (parts: {
   readonly clusterId: string;
   readonly archives: OwnArchives;
   readonly checks: Checks;
+  readonly journal: Pick<Journal, 'append'>;
   readonly stopping: AbortSignal;
 }): Verifier => {
   const { runtime, archives, checks } = parts;
@@ -82,8 +84,10 @@ export const openVerifier = (parts: {
         if (state.damagedObjects++ < errorsMax) state.errors.push(message);
       },
     };
+    let gaps: readonly string[] = [];
     try {
       const manifest = await archive.backup(clusterId, backupId, signal);
+      gaps = manifest.warnings;
       state.totalBytes = manifest.totalBytes ?? null;
       await verifyObjects(archive, manifest, hooks, signal);
     } catch (thrown) {
@@ -95,6 +99,15 @@ export const openVerifier = (parts: {
     }
     state.state = state.damagedObjects > 0 ? 'damaged' : state.errors.length > 0 ? 'failed' : 'intact';
     state.endedAtMs = clock.wallMs();
+    state.result = resultFor([...state.errors, ...gaps]);
+    parts.journal.append({
+      requestId: null,
+      actor: null,
+      action: 'backup.verified',
+      target: backupId,
+      outcome: state.result.isComplete ? 'done' : 'failed',
+      detail: { target: target.name, state: state.state, ...state.result },
+    });
   };
 
   const run = async (target: Target, archive: Archive, first: Verification): Promise<void> => {

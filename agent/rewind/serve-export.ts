@@ -1,6 +1,7 @@
 /**
  * Streams a server's disks from a hidden point that lasts as long as the request. If this host dies, the point expires.
  */
+import { type CopyResult, resultOf } from '../../proto/copy-result.ts';
 import { encodeData, encodeMessage } from '../../proto/disk-stream.ts';
 import { ShoalError } from '../../proto/error.ts';
 import {
@@ -20,7 +21,7 @@ import type { CaptureRef, Captures } from './port.ts';
 import { readServerPoint } from './read-point.ts';
 import type { Point, Timeline } from './records.ts';
 import { findSubject, missingSubject, subjectIn } from './sources.ts';
-import { streamFrames } from './stream-frames.ts';
+import { type RecordResult, recordStream, streamFrames, withResult } from './stream-frames.ts';
 import { drawPointId, takePoint } from './take-point.ts';
 
 type Parts = Context & {
@@ -53,7 +54,7 @@ async function* framesOf(
   server: Server,
   capture: CaptureRef,
   signal: AbortSignal,
-): AsyncGenerator<Uint8Array> {
+): AsyncGenerator<Uint8Array, CopyResult> {
   const { clock } = parts.runtime;
   // Copying local disks may take hours.
   const wanted = { id: capture.pointId, kind: 'backup', keepMs: captureKeepMs, quiesce: true } as const;
@@ -76,15 +77,21 @@ async function* framesOf(
     await keep();
     yield message({ diskEnd: true });
   }
+  return resultOf([{ countsAs: 'server', notes: machine.notes }]);
 }
 
-async function* answerOf(parts: Parts, server: Server, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+async function* answerOf(
+  parts: Parts,
+  server: Server,
+  signal: AbortSignal,
+  recordResult: RecordResult,
+): AsyncGenerator<Uint8Array> {
   const capture = { subject: subjectIn({ server }), pointId: pointPrefix + drawPointId(parts) };
   try {
     yield* streamFrames(
       parts.runtime,
       `export of server ${server.id}`,
-      framesOf(parts, server, capture, signal),
+      withResult(framesOf(parts, server, capture, signal), recordResult),
     );
   } finally {
     await parts.captures
@@ -104,7 +111,7 @@ export const serveExport = (parts: Parts, http: Api): void =>
     if (!found || !('server' in found) || !(caller.isAdmin || found.server.projectId === caller.projectId))
       throw missingSubject(named);
     requireRoom(parts.members, 'export a server');
-    record('server.export', id, undefined, 'accepted');
+    const recordResult = recordStream({ record }, 'server.export', id);
     const headers = { 'content-type': 'application/octet-stream' };
-    return { headers, body: answerOf(parts, found.server, signal) };
+    return { headers, body: answerOf(parts, found.server, signal, recordResult) };
   });

@@ -15,6 +15,7 @@ import { type Point, readTimeline } from './records.ts';
 import { readKeptDisks, selectPoint, sourceOfCopy } from './rewind.ts';
 import { requirePast } from './serve.ts';
 import { type Found, subjectIn } from './sources.ts';
+import { recordStream } from './stream-frames.ts';
 
 type Parts = Context & {
   readonly files: GuestFiles;
@@ -49,13 +50,17 @@ export const servePointFiles = (parts: Parts, http: Api): void => {
       // A point that a wrong clock has put into the future is not the newest.
       const moment = body.at === undefined ? { atMs: nowMs + aheadMsMax } : parseMoment(body.at, nowMs);
       const { point, disks } = await openPoint(parts, found, moment, signal);
-      call.record(
-        `${kind}.getPointFile`,
-        subjectIn(found).id,
-        { pointId: point.id, path: body.path },
-        'accepted',
-      );
+      const recordResult = recordStream(call, `${kind}.getPointFile`, subjectIn(found).id, {
+        pointId: point.id,
+        path: body.path,
+      });
       const pieces = parts.files.read(caller.projectId, disks, body, signal);
-      return fileAnswer(parts.runtime, caller, { name: `point ${point.id}`, atMs: point.atMs }, pieces);
+      return fileAnswer(
+        parts.runtime,
+        call,
+        { name: `point ${point.id}`, atMs: point.atMs },
+        pieces,
+        recordResult,
+      );
     });
 };

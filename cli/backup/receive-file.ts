@@ -3,6 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { lstatSync, rmSync, statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { fillFileAtomic } from '../../agent/base/atomic-file.ts';
+import { type CopyResult, printable, resultOf } from '../../proto/copy-result.ts';
 import { ShoalError } from '../../proto/error.ts';
 import type { FileMessage, FolderEntry } from '../../proto/rest/cluster/saved-file.ts';
 import { frameReader } from '../frames.ts';
@@ -17,23 +18,20 @@ export const receive = async (
   ask: Ask,
   write: (bytes: Uint8Array, endBytes: number, sizeBytes: number) => Promise<unknown>,
   tell: (note: string) => void = say,
-): Promise<{ readonly entries: FolderEntry[]; readonly sizeBytes: number; readonly notes: string[] }> => {
+): Promise<{ readonly entries: FolderEntry[]; readonly sizeBytes: number; readonly result: CopyResult }> => {
   const leave = new AbortController();
   const entries: FolderEntry[] = [];
-  const notes: string[] = [];
   let sizeBytes = 0;
   try {
     const next = frameReader<FileMessage>('download', await ask(leave.signal));
-    for (let frame = await next(); !('end' in frame); frame = await next()) {
-      if ('note' in frame) {
-        tell(frame.note);
-        notes.push(frame.note);
-      }
+    for (;;) {
+      const frame = await next();
+      if ('end' in frame) return { entries, sizeBytes, result: frame.result ?? resultOf([]) };
+      if ('note' in frame) tell(printable(frame.note));
       if ('entry' in frame) entries.push(frame.entry);
       if ('file' in frame) sizeBytes = frame.file.sizeBytes;
       if ('bytes' in frame) await write(frame.bytes, frame.offset + frame.bytes.length, sizeBytes);
     }
-    return { entries, sizeBytes, notes };
   } finally {
     leave.abort();
   }
@@ -52,7 +50,7 @@ export const receiveFile = async (
   ask: Ask,
   path: string,
   to: string,
-): Promise<{ readonly file: string; readonly sizeBytes: number }> => {
+): Promise<{ readonly file: string; readonly sizeBytes: number; readonly result: CopyResult }> => {
   try {
     const file = statSync(to, { throwIfNoEntry: false })?.isDirectory() ? join(to, basename(path)) : to;
     requireFree(file);
@@ -63,12 +61,12 @@ export const receiveFile = async (
     return await fillFileAtomic(
       file,
       async (handle) => {
-        const { sizeBytes } = await receive(ask, (bytes, endBytes, totalBytes) => {
+        const { sizeBytes, result } = await receive(ask, (bytes, endBytes, totalBytes) => {
           progress.show('Downloading', endBytes, totalBytes);
           return handle.appendFile(bytes);
         });
         requireFree(file);
-        return { file, sizeBytes };
+        return { file, sizeBytes, result };
       },
       { mode: 0o600, draft },
     );

@@ -3,8 +3,10 @@
 import type { Command } from 'commander';
 import { writeFileAtomic } from '../../agent/base/atomic-file.ts';
 import { sleep } from '../../proto/client/wait.ts';
+import { resultLines } from '../../proto/copy-result.ts';
 import { isTransient, ShoalError } from '../../proto/error.ts';
 import type { ShownDrill } from '../../proto/rest/cluster/backup-drill.ts';
+import { drillResult } from '../../proto/restore-result.ts';
 import { type Column, duration, type Format, printList, printOne, say } from '../output.ts';
 import { type Wait, waitOption, waitUntil } from '../wait.ts';
 import { online, settingsOf } from './options.ts';
@@ -76,7 +78,14 @@ const run = async (
   if (wait === undefined) return printList(format, drills, columns);
   const rows = await follow(command, drills, wait);
   printDrills(format, rows);
-  const others = drills.length - rows.filter((row) => statusOf(row) === 'passed').length;
+  const results = rows.flatMap(({ serverId, state, result }) =>
+    state === 'idle' && result ? { serverId, ...drillResult(result) } : [],
+  );
+  for (const result of results) {
+    const lines = resultLines(result);
+    if (lines.length > 0) say([`The drill of ${result.serverId}:`, ...lines].join('\n  '));
+  }
+  const others = drills.length - results.filter(({ isComplete }) => isComplete).length;
   if (others > 0)
     throw new ShoalError('ABORTED', `${others} of ${drills.length} servers did not pass the drill`);
 };

@@ -3,6 +3,7 @@
 import type { Command } from 'commander';
 import { retries } from '../../proto/client/retries.ts';
 import { pollUntil } from '../../proto/client/wait.ts';
+import { requireComplete, resultLines, resultOf } from '../../proto/copy-result.ts';
 import { ShoalError } from '../../proto/error.ts';
 import type { Verification } from '../../proto/rest/cluster/backup-target.ts';
 import type { Operator } from '../admin-socket.ts';
@@ -108,6 +109,12 @@ const verify = async (
     );
   }
   if (format !== 'json') process.stdout.write(`Backup ${what} is intact. Read ${bytes(result.readBytes)}.\n`);
+  const found = result.result ?? resultOf([]);
+  for (const line of resultLines(found)) say(line);
+  requireComplete(
+    found,
+    `Backup ${what} is incomplete. Remove the cause, and make a new one with "shoal backup run"`,
+  );
 };
 
 export const backupVerifyCommands = (backup: Command): void => {

@@ -1,7 +1,7 @@
 /** What `shoal backup get`, `server point get` and `volume point get` share. */
 
 import type { Command } from 'commander';
-import { requireComplete, resultOf } from '../../proto/copy-result.ts';
+import { requireComplete } from '../../proto/copy-result.ts';
 import { ShoalError } from '../../proto/error.ts';
 import type { FileRequest, FolderEntry } from '../../proto/rest/cluster/saved-file.ts';
 import { type Ask, receive, receiveFile } from '../backup/receive-file.ts';
@@ -44,14 +44,10 @@ export const getsFile = (
           throw new ShoalError('BAD_REQUEST', 'Give the path of a file, or list a folder with --list');
         const ask: Ask = (signal) =>
           send(name, { path, list, ...(filesystem !== undefined && { filesystem }) }, signal);
-        // A file that has arrived is whole, whatever else its backup lacks.
         if (list) {
-          const { entries, notes } = await receive(ask, print);
+          const { entries, result } = await receive(ask, print);
           printList(format, entries, columns);
-          return requireComplete(
-            resultOf([{ notes }]),
-            'The list may be incomplete. Another backup may have the rest',
-          );
+          return requireComplete(result, 'The list may be incomplete. Another backup may have the rest');
         }
         if (file === '-') return void (await receive(ask, print));
         const written = await receiveFile(ask, path, file ?? '.');

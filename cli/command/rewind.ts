@@ -1,6 +1,7 @@
 /** `rewind` and `point` of servers and volumes, and `shoal rewind-policy`. */
 
 import type { Command } from 'commander';
+import { resultLines, resultOf } from '../../proto/copy-result.ts';
 import { hasCode } from '../../proto/error.ts';
 import type { LockedPoints, RestorePoint, Rewound, Timeline } from '../../proto/rest/cluster/rewind.ts';
 import { withLocalZone } from '../../proto/rewind.ts';
@@ -209,7 +210,11 @@ const runRewind = async (
   const { answer, pending } = await follow(api, id, sent);
   const rewound = answer as Rewound;
   const { point, undoPointId, notes } = rewound;
-  say([`Using point ${point.id} of ${timeText(point.takenAt)}.`, ...notes].join('\n'));
+  say(
+    [`Using point ${point.id} of ${timeText(point.takenAt)}.`, ...resultLines(resultOf([{ notes }]))].join(
+      '\n',
+    ),
+  );
   if (noun === 'server') await (as === undefined ? waitUntil(wait, pending) : waitForStart(api, rewound.id));
   if (format === 'json') printOne(format, rewound);
   else if (as !== undefined) say(`Created ${noun} "${as}" (${rewound.id}).`);

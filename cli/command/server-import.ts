@@ -7,7 +7,7 @@ import { find } from '../resource/kind.ts';
 import type { CommandOptions } from '../server/import-file.ts';
 import { servers } from '../server/servers.ts';
 import { settingsOf, withProject } from './options.ts';
-import { printResource, showing, verb } from './verbs.ts';
+import { printResource, verb } from './verbs.ts';
 
 export const addImportVerbs = (server: Command): void => {
   const command = withProject(
@@ -56,12 +56,13 @@ export const addImportVerbs = (server: Command): void => {
     else await printResource(api, format, servers, result as Server);
   });
 
-  showing<{ file?: string }>(
-    verb(server, 'export <server>', 'write a server with all its disks to an OVA file').option(
-      '--file <file>',
-      'where to write it (default: NAME.ova)',
-    ),
-    async (api, [wanted = ''], { file }) =>
-      (await import('../export/export-server.ts')).exportServer(api, await find(api, servers, wanted), file),
-  );
+  verb(server, 'export <server>', 'write a server with all its disks to an OVA file')
+    .option('--file <file>', 'where to write it (default: NAME.ova)')
+    .action(async (wanted: string, { file }: { file?: string }, exporting: Command) => {
+      const { client, format } = settingsOf(exporting);
+      const api = await client();
+      const { exportServer } = await import('../export/export-server.ts');
+      const { result, ...written } = await exportServer(api, await find(api, servers, wanted), file);
+      printOne(format, format === 'json' ? { ...written, result } : written);
+    });
 };

@@ -2,11 +2,10 @@
 
 import { type Command, Option } from 'commander';
 import { cloneServer } from '../../proto/client/clone.ts';
-import { resultLines, resultOf } from '../../proto/copy-result.ts';
+import { resultOf } from '../../proto/copy-result.ts';
 import type { Server } from '../../proto/rest/compute/server-answer.ts';
 import { baseCompute, type Client } from '../client.ts';
 import { type Pairs, pairs, repeatable, wholeNumber } from '../option-values.ts';
-import { say } from '../output.ts';
 import { find } from '../resource/kind.ts';
 import { sayCreated } from '../resource/report.ts';
 import { runConsole } from '../server/console.ts';
@@ -103,9 +102,9 @@ export const serverCommands = (program: Command): void => {
     servers,
     async (api, [wanted = '', name = ''], { stopped }: { stopped?: true }) => {
       const { id, notes } = await cloneServer(api, (await find(api, servers, wanted)).id, { name, stopped });
-      for (const line of resultLines(resultOf([{ notes }]))) say(line);
       return {
         id,
+        result: resultOf([{ countsAs: 'server', notes }]),
         until: async ({ status }) =>
           status === 'BUILD' ? 'the clone is being built' : void (await waitForStart(api, id)),
       };

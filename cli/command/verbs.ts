@@ -2,10 +2,11 @@
 
 import type { Command } from 'commander';
 import type { Query } from '../../proto/client/port.ts';
+import { type CopyResult, resultLines } from '../../proto/copy-result.ts';
 import { ShoalError } from '../../proto/error.ts';
 import type { Client } from '../client.ts';
 import { askFirst, withYes } from '../confirm.ts';
-import { type Format, printList, printOne } from '../output.ts';
+import { type Format, printList, printOne, say } from '../output.ts';
 import { find, type Kind, nameOf, type Resource, unlessMissing } from '../resource/kind.ts';
 import { projectNames } from '../resource/project.ts';
 import { type Wait, waitOption, waitUntil } from '../wait.ts';
@@ -38,6 +39,8 @@ export const printResource = async <Row extends Resource>(
 
 export interface Started<Row> {
   readonly id: string;
+  /** Of a copy. JSON has it beside the resource's fields. */
+  readonly result?: CopyResult;
   /** Takes the place of the kind's `pending`. */
   until?(row: Row): Promise<string | undefined>;
 }
@@ -55,11 +58,12 @@ export const changing = <Row extends Resource, Options>(
     const { client, format } = settingsOf(command);
     const [api, { wait }] = [await client(), command.opts<{ wait?: Wait }>()];
     const started = await start(api, command.args, command.opts() as Options);
-    const { id, until = async (row: Row) => kind.pending?.(api, row) } = started;
+    const { id, result, until = async (row: Row) => kind.pending?.(api, row) } = started;
+    for (const line of result ? resultLines(result) : []) say(line);
     if (wait !== undefined) await waitUntil(wait, async () => until(await kind.show(api, id)));
     const row = await kind.show(api, id);
     if (format === 'json' || ['create', 'set'].includes(command.name()))
-      await printResource(api, format, kind, row);
+      await printResource(api, format, kind, { ...row, ...(result && { result }) });
     else printList(format, [row], kind.columns);
   });
 

@@ -2,6 +2,7 @@
 import { type FileHandle, lstat } from 'node:fs/promises';
 import { fillFileAtomic } from '../../agent/base/atomic-file.ts';
 import { neutron } from '../../proto/client/network.ts';
+import { type CopyResult, resultLines, resultOf } from '../../proto/copy-result.ts';
 import type { DataFrame } from '../../proto/disk-stream.ts';
 import { ShoalError } from '../../proto/error.ts';
 import { quoted } from '../../proto/import/machine.ts';
@@ -38,7 +39,12 @@ const nicsOf = async (api: Client, serverId: string): Promise<OvfContent['nics']
   );
 };
 
-const receive = async (api: Client, { id, name }: Server, handle: FileHandle): Promise<number> => {
+interface Written {
+  readonly size: number;
+  readonly result: CopyResult;
+}
+
+const receive = async (api: Client, { id, name }: Server, handle: FileHandle): Promise<Written> => {
   const nics = await nicsOf(api, id);
   const leave = new AbortController();
   using progress = progressSteps();
@@ -47,7 +53,8 @@ const receive = async (api: Client, { id, name }: Server, handle: FileHandle): P
     const nextFrame = frameReader<ExportMessage>('export', answer);
     const first = await nextFrame();
     if (!('machine' in first)) throw brokenOff('export');
-    for (const note of first.machine.notes) say(`Note: ${note}`);
+    const result = resultOf([{ countsAs: 'server', notes: first.machine.notes }]);
+    for (const line of resultLines(result)) say(line);
     const disks = first.machine.disks.map((disk) => ({
       ...disk,
       sizeBytes: Math.ceil(disk.sizeBytes / MiB) * MiB,
@@ -59,10 +66,11 @@ const receive = async (api: Client, { id, name }: Server, handle: FileHandle): P
       }
       progress.show(label, sizeBytes, sizeBytes);
     }
-    return await writeOva(handle, { name, nics, machine: { ...first.machine, disks } }, (index) => {
+    const size = await writeOva(handle, { name, nics, machine: { ...first.machine, disks } }, (index) => {
       const sizeBytes = disks[index]?.sizeBytes ?? 0;
       return vmdkStream(sizeBytes, grainsOf(`Disk ${index + 1} of ${disks.length}`, sizeBytes));
     });
+    return { size, result };
   } finally {
     leave.abort();
   }
@@ -72,7 +80,7 @@ export const exportServer = async (
   api: Client,
   server: Server,
   wanted: string | undefined,
-): Promise<object> => {
+): Promise<Pick<Server, 'id' | 'name'> & Written & { readonly file: string }> => {
   const file = wanted ?? `${server.name.replace(/[^\p{L}\p{N}_-]+/gu, '_').slice(0, 60)}.ova`;
   if (await lstat(file).catch(() => undefined))
     throw new ShoalError(
@@ -81,8 +89,11 @@ export const exportServer = async (
     );
   const draft = `${file}.partial`;
   try {
-    const size = await fillFileAtomic(file, (handle) => receive(api, server, handle), { mode: 0o600, draft });
-    return { id: server.id, name: server.name, file, size };
+    const written = await fillFileAtomic(file, (handle) => receive(api, server, handle), {
+      mode: 0o600,
+      draft,
+    });
+    return { id: server.id, name: server.name, file, ...written };
   } catch (cause) {
     throw writeFailure(file, cause);
   }

@@ -253,6 +253,8 @@ test('drill: a backup that has only an earlier copy of its volume fails it', asy
   const { result } = await rig.drill(id);
   t.is(result.status, 'failed');
   t.regex(result.reason, /^The backup is incomplete. volume data: This backup could not capture it/);
+  t.like(result, { isComplete: false, whole: { server: 1 } });
+  t.regex(result.missing.join(), /^volume data: This backup could not capture it/);
 });
 
 test('drill: two hosts on a schedule drill each server once, one at a time', async (t) => {

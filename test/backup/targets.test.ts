@@ -38,6 +38,7 @@ const startHosts = async (t, level = 7) => {
       rpc: { self, request, handle: (method, handler) => handlers.set(`${self} ${method}`, handler) },
       members: { self, list, isReachable: (host) => host !== 'c' },
       formats: risingFormats(level),
+      journal: { append: (event) => events.push(event) },
       roster,
       hasStaleUsers: async () => site.hasStaleUsers,
     });
@@ -135,6 +136,20 @@ test('health shows damage as soon as verify has ended, and a removed target leav
   const isForgotten = async () =>
     !(await (await a.archives.writer(target, signal)).findChunk(pieceOf(bytes)));
   t.true(await until('its rows are gone', isForgotten));
+});
+
+test('the verification of an intact backup that lacks a server is incomplete, also in the journal', async (t) => {
+  const { a, call, add, events } = await startHosts(t);
+  await add('nas');
+  const warnings = ['Cannot back up server s of project p1'];
+  const facts = { id: 'b1', clusterName: 'lab', release: '1', startedAtMs: 1, endedAtMs: 2, warnings };
+  await (await a.archives.writer(await a.targets.choose(), signal)).commit({ ...facts, keys: {} }, []);
+  await call('POST', '/nas/verification', {});
+  const shown = async () => (await call('GET', '/nas/verification')).verification;
+  await until('it has ended', async () => (await shown()).state !== 'running');
+  const result = { isComplete: false, missing: warnings };
+  t.like(await shown(), { state: 'intact', result });
+  t.like(events.at(-1), { action: 'backup.verified', outcome: 'failed', detail: result });
 });
 
 test("the admin of a site that was replaced neither lists nor verifies its successor's backups", async (t) => {

@@ -81,7 +81,7 @@ test("a new member's first server needs no upload, and has any size within the q
   await click(page, 'Launch server');
   await launch(page, { Name: 'web', vCPUs: '1.5', 'Memory in MiB': '128' });
   await see(errorAt(page, 'vcpus'), 'Give a whole number');
-  await see(errorAt(page, 'ram'), 'It needs at least 512.');
+  await see(errorAt(page, 'ram'), 'It needs at least 512 MiB.');
   await launch(page, { vCPUs: '255', 'Memory in MiB': '1.5 GB', 'Disk in GiB': '7GB' });
   await see(errorAt(page, 'source'), 'cannot download debian-13');
 
@@ -143,6 +143,12 @@ test('a server is cloned on a cluster of one host', async (t) => {
   await finishDialog(page, { Name: 'twin', 'Leave it stopped': true });
   await page.getByRole('heading', { name: 'twin' }).waitFor();
   await hasStatus(page, 'Stopped');
+  // Longer than a message without details stays.
+  await page.waitForTimeout(5_500);
+  const result = page.locator('.toast', { hasText: 'Creating twin' });
+  t.regex(await result.textContent(), /Access.*password/);
+  t.deepEqual(await inspect(page, 'result of a clone'), []);
+  await result.getByRole('button', { name: 'Dismiss' }).click();
   t.like((await serverNamed(page, 'twin')).flavor, { vcpus: 5, ram: 1536 });
 });
 

@@ -130,6 +130,7 @@ test('a snapshot is taken by hand or by a schedule, and rolled back to in both w
   await openTab(admin, 'Snapshots');
   await admin.locator('.timeline button').last().click();
   await finishDialog(admin, { 'Make a new server': true, Name: 'twin' });
+  await admin.locator('.toast', { hasText: 'Access' }).getByRole('button', { name: 'Dismiss' }).click();
   await openRow(admin, 'all-servers', 'twin');
   await see(admin, 'Project reef');
   await act(admin, null, 'Delete');

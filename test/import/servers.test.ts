@@ -66,9 +66,14 @@ skipIf(test, lacking('qemu-utils'))(
       { message: /Stop the server/ },
     );
 
-    await exportServer(member, server, at('out.ova'));
+    const { result } = await exportServer(member, server, at('out.ova'));
     await t.throwsAsync(exportServer(member, server, at('out.ova')), { code: 'CONFLICT' });
     await until('the point is gone', () => rig.storedPoints().length === 0);
+    t.like(result, { isComplete: true, whole: { server: 1 } });
+    t.like(
+      rig.cloud.events.findLast(({ action }) => action === 'server.export'),
+      { outcome: 'done', detail: result },
+    );
     t.regex(
       sh('tar -xvf out.ova; sha256sum --quiet -c *.mf; qemu-io -r -c "read -v 2199023251456 4" *disk2.vmdk'),
       /^a_b_\.ovf\na_b_\.mf\n.*last/s,
@@ -96,7 +101,7 @@ test('a quota or a zone that stands in the way is found before anything is made'
     projectId: 'p1',
     body: { quota_set: { ram: 511 } },
   });
-  await refuses({}, /ram: the server needs 512, and the project uses 0 of 511/);
+  await refuses({}, /ram: the server needs 512, and the project uses 0 of 511 MiB/);
   t.deepEqual(await counts(), [0, 0, 0]);
   t.like(await importServer(member, path, { dryRun: true, zone: 'nova' }), {
     notes: [

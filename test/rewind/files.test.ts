@@ -7,7 +7,8 @@ import { fileAnswer } from '../../agent/rewind/files/file-answer.ts';
 import { openGuestfish } from '../../agent/rewind/files/guestfish.ts';
 import { mountGuest } from '../../agent/rewind/files/mounts.ts';
 import { spellingsOf, textOf } from '../../agent/rewind/files/names.ts';
-import { receiveFile } from '../../cli/backup/receive-file.ts';
+import { receive, receiveFile } from '../../cli/backup/receive-file.ts';
+import { missingNote } from '../../proto/copy-result.ts';
 import { temporaryFolder } from '../backup/archive/rig.ts';
 import { fakeRuntime } from '../fake/http.ts';
 import { prng } from '../sim/prng.ts';
@@ -28,14 +29,41 @@ test('any name stays one word, and any answer arrives whole wherever it is cut',
   }
 });
 
+const answerOf = (body, pieces, record) =>
+  fileAnswer(fakeRuntime(), { caller: { isAdmin: false }, body }, { name: 'point', atMs: 0 }, pieces, record);
+
+test('a read gives its client and the journal one result, and a gap makes only a list incomplete', async (t) => {
+  const recorded = [];
+  const read = async (body, ...pieces) => {
+    const answer = answerOf(body, [{ note: missingNote('Gap.') }, ...pieces], (result) =>
+      recorded.push(result),
+    );
+    const frames = Buffer.concat(await Array.fromAsync(answer.body));
+    const { result } = await receive(
+      async () => new Response(frames),
+      async () => {},
+      () => {},
+    );
+    t.deepEqual(recorded.at(-1), result);
+    return result;
+  };
+  const file = { file: { sizeBytes: 5 } };
+  t.like(await read({ list: true }), { isComplete: false, missing: ['Gap.'] });
+  t.like(await read({}, file, Buffer.from('whole')), {
+    isComplete: true,
+    whole: { file: 1 },
+    changed: ['Gap.'],
+  });
+  await t.throwsAsync(read({}, file), { code: 'DAMAGED' });
+  t.like(recorded.at(-1), { isComplete: false, missing: ['The copy has given 0 bytes of a file of 5'] });
+});
+
 test('a download that is short or cut off leaves no file, and none overwrites one', async (t) => {
   const folder = temporaryFolder(t);
   const name = 'n'.repeat(255);
   const download = async (text, frameCount?) => {
     const pieces = [{ file: { sizeBytes: 5 } }, Buffer.from(text)];
-    const frames = await Array.fromAsync(
-      fileAnswer(fakeRuntime(), { isAdmin: false }, { name: 'point', atMs: 0 }, pieces).body,
-    );
+    const frames = await Array.fromAsync(answerOf({}, pieces, () => {}).body);
     return receiveFile(
       async () => new Response(Buffer.concat(frames.slice(1, frameCount))),
       `/etc/${name}`,

@@ -182,11 +182,13 @@ export const drillServer = async (
     if (failure) return outcomeOf(failure);
     if (!restore || !item?.newId || restore.end?.status === 'cancelled')
       return postponed('Its restore was cancelled');
-    // An item that has failed may only have lacked room.
-    const made = (await records.itemsOf(restoreId)).filter(({ status }) => status !== 'failed');
-    const { isComplete, missing } = briefResult(resultOf(made.map(copiedItem)));
-    if (!isComplete) return result('failed', `The backup is incomplete. ${missing.join(' ')}`);
-    const found = await checkGuest(target, server, item.newId, restore);
+    // An item that has failed may only have lacked room, which says nothing about the backup.
+    const copied = (await records.itemsOf(restoreId)).map((each) =>
+      each.status === 'failed' ? { ...copiedItem(each), notes: each.notes } : copiedItem(each),
+    );
+    const { isComplete, ...lists } = briefResult(resultOf(copied));
+    if (!isComplete) return result('failed', `The backup is incomplete. ${lists.missing[0]}`, lists);
+    const found = { ...(await checkGuest(target, server, item.newId, restore)), ...lists };
     const devices = describeDevices(server.flavor);
     const checked = devices
       ? { ...found, reason: `${found.reason}. The copy ran without ${devices}` }

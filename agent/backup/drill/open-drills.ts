@@ -2,6 +2,7 @@
 import { ShoalError } from '../../../proto/error.ts';
 import type { CheckResult } from '../../../proto/finding.ts';
 import { newHexId, newUuid } from '../../../proto/ids.ts';
+import { drillResult } from '../../../proto/restore-result.ts';
 import { minuteMs } from '../../../proto/units.ts';
 import { type JobRules, openJobRunner, type Perform } from '../../flow/job-runner.ts';
 import type { Api } from '../../http/frame.ts';
@@ -91,7 +92,12 @@ export const openDrills = (
         action: 'backup.drilled',
         target: job.serverId,
         outcome: outcome.status === 'failed' ? 'failed' : 'done',
-        detail: { status: outcome.status, backup: outcome.backup, reason: outcome.reason },
+        detail: {
+          status: outcome.status,
+          backup: outcome.backup,
+          reason: outcome.reason,
+          ...drillResult(outcome),
+        },
       });
     const id = drillId(job);
     return async (tx) =>

@@ -2,6 +2,7 @@
 
 import { ShoalError } from '../../../proto/error.ts';
 import { backupDrillRoutes as routes, type ShownDrill } from '../../../proto/rest/cluster/backup-drill.ts';
+import { drillResult } from '../../../proto/restore-result.ts';
 import { mapLimit } from '../../base/map-limit.ts';
 import { isUuid } from '../../base/uuid.ts';
 import type { Server } from '../../compute/port.ts';
@@ -41,6 +42,7 @@ const view = (
       restoreMs: result.restoreMs,
       bootMs: result.bootMs,
       hasScreenshot: result.hasScreenshot,
+      ...drillResult(result),
       ...(showsLog && result.consoleLog !== undefined && { consoleLog: result.consoleLog }),
     },
     bootedAtMs: drill.bootedAtMs,

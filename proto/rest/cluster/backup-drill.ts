@@ -1,6 +1,7 @@
 /** Drills: booting servers from their backups. */
 import { type Static, type TSchema, Type } from 'typebox';
 import { route } from '../route.ts';
+import { CopyResult } from './backup-restore.ts';
 
 const orNull = <Schema extends TSchema>(schema: Schema) => Type.Union([schema, Type.Null()]);
 const Name = Type.String({ minLength: 1, maxLength: 256 });
@@ -19,6 +20,8 @@ const DrillResult = Type.Object({
   hasScreenshot: Type.Boolean(),
   /** The end of the copy's serial log, if the drill has failed. Only for members and admins. */
   consoleLog: Type.Optional(Type.String()),
+  // Only a drill that has passed is complete.
+  ...Type.Partial(CopyResult).properties,
 });
 export type DrillResult = Static<typeof DrillResult>;
 

@@ -48,16 +48,17 @@ export type NewFork = Static<typeof NewFork>;
 
 const Lines = Type.Array(Type.String());
 
-/** See `proto/copy-result.ts`. An agent before 0.12.0 gives none. */
-export const Result = Type.Optional(
-  Type.Object({
-    isComplete: Type.Boolean(),
-    whole: Type.Record(Type.String(), Type.Number()),
-    missing: Lines,
-    changed: Lines,
-    access: Lines,
-  }),
-);
+/** See `proto/copy-result.ts`. */
+export const CopyResult = Type.Object({
+  isComplete: Type.Boolean(),
+  whole: Type.Record(Type.String(), Type.Number()),
+  missing: Lines,
+  changed: Lines,
+  access: Lines,
+});
+
+/** An agent before 0.12.0 gives none. */
+export const Result = Type.Optional(CopyResult);
 
 const BackupContents = Type.Object({
   /** All that the caller may restore from, newest first. `isComplete` is for the project, if there is one. */

@@ -3,6 +3,7 @@ import { type Static, Type } from 'typebox';
 import { certificates, secret } from '../../secret.ts';
 import { dayMs, hourMs, KiB, MiB, minuteMs, secondMs } from '../../units.ts';
 import { route } from '../route.ts';
+import { Result } from './backup-restore.ts';
 
 const strict = { additionalProperties: false } as const;
 const count = (minimum: number) => Type.Integer({ minimum, maximum: 1_000 });
@@ -107,6 +108,8 @@ const Verification = Type.Object({
   damagedObjects: Type.Integer(),
   /** The first few. */
   errors: Type.Array(Type.String()),
+  /** Once it has ended. An intact backup may still lack what it could not capture. */
+  result: Result,
 });
 export type Verification = Static<typeof Verification>;
 

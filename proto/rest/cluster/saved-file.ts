@@ -1,5 +1,6 @@
 /** One file or object, or the listing of a folder, from a backup or a restore point. */
 import { type Static, Type } from 'typebox';
+import type { CopyResult } from '../../copy-result.ts';
 import { route } from '../route.ts';
 import { BackupChoice, ItemKind } from './backup-restore.ts';
 
@@ -29,7 +30,8 @@ export type FileMessage =
   | { readonly note: string }
   | { readonly entry: FolderEntry }
   | { readonly file: { readonly sizeBytes: number } }
-  | { readonly end: true };
+  /** An agent before 0.12.0 gives no result. */
+  | { readonly end: true; readonly result?: CopyResult };
 
 const pointRoute = <Plural extends 'servers' | 'volumes'>(plural: Plural, noun: string) =>
   route({

@@ -7,6 +7,7 @@ import { savedFileRoutes } from '../../../../proto/rest/cluster/saved-file.ts';
 import type { Api } from '../../../http/frame.ts';
 import { fileAnswer } from '../../../rewind/files/file-answer.ts';
 import type { FilePiece } from '../../../rewind/port.ts';
+import { recordStream } from '../../../rewind/stream-frames.ts';
 import { readSaved } from '../files/read-saved.ts';
 import type { RestoreParts } from '../running/parts.ts';
 import { findSubject, holdingServer, listCandidates, narrow, warningsOf } from '../source/find-backup.ts';
@@ -74,12 +75,12 @@ export const serveContents = (parts: RestoreParts, http: Api, { lookUp, rethrow 
       findSubject(candidates, body.backup, { kind, name, projectId }),
     );
     const { id, startedAtMs } = source.manifest;
-    call.record(
-      'backup.get_file',
-      subject.id,
-      { kind, backup: id, project: subject.projectId, path },
-      'accepted',
-    );
+    const recordResult = recordStream(call, 'backup.get_file', subject.id, {
+      kind,
+      backup: id,
+      project: subject.projectId,
+      path,
+    });
     async function* pieces(): AsyncGenerator<FilePiece> {
       if (body.backup === undefined)
         for (const note of [...warningsOf(candidates, caller.isAdmin), ...warnings]) yield { note };
@@ -89,6 +90,12 @@ export const serveContents = (parts: RestoreParts, http: Api, { lookUp, rethrow 
         rethrow(error, caller.isAdmin);
       }
     }
-    return fileAnswer(parts.runtime, caller, { name: `backup ${id}`, atMs: startedAtMs }, pieces());
+    return fileAnswer(
+      parts.runtime,
+      call,
+      { name: `backup ${id}`, atMs: startedAtMs },
+      pieces(),
+      recordResult,
+    );
   });
 };

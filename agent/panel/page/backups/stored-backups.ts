@@ -23,16 +23,24 @@ const verificationBanner = ({
   totalBytes,
   damagedObjects,
   errors,
+  result,
 }: Verification): Children => {
-  if (state === 'intact') return false;
+  if (state === 'intact')
+    return (
+      result?.isComplete === false &&
+      banner(
+        'bad',
+        html`<strong>The last verification found an incomplete backup.</strong> ${lines(result.missing)}`,
+      )
+    );
   if (state === 'running')
     return banner(
       'busy',
       `Verifying a backup: ${bytes(readBytes)}${totalBytes ? ` of ${bytes(totalBytes)}` : ''} read.`,
     );
-  const result =
+  const found =
     state === 'failed' ? 'could not be finished' : `found ${plural(damagedObjects, 'damaged object')}`;
-  return banner('bad', html`<strong>The last verification ${result}.</strong> ${lines(errors)}`);
+  return banner('bad', html`<strong>The last verification ${found}.</strong> ${lines(errors)}`);
 };
 
 const backupActions = (target: string, { id, clusterId, isOwn, isPinned }: Backup): Action[] => [

@@ -9,6 +9,7 @@ import {
 } from '../../../../proto/client/size.ts';
 import { discards } from '../../../../proto/rest/discards.ts';
 import { cloud, cluster, compute } from '../api.ts';
+import { showResult } from '../backups/result.ts';
 import { listBootImages } from '../images/image.ts';
 import { listHosts } from '../lookups.ts';
 import { href, navigate } from '../router.ts';
@@ -18,7 +19,6 @@ import { choices, optionsOf } from '../ui/field.ts';
 import { openForm } from '../ui/form.ts';
 import { atField } from '../ui/form-errors.ts';
 import { html } from '../ui/html.ts';
-import { showSuccess } from '../ui/toast.ts';
 import {
   act,
   type Flavor,
@@ -171,7 +171,7 @@ export const openClone = (server: Server): void =>
         explainLocalDisks('Clones'),
       );
       navigate(href('servers', id));
-      showSuccess([`Creating ${name}.`, ...notes].join(' '));
+      showResult(`Creating ${name}.`, notes);
     },
   });
 

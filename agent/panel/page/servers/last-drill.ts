@@ -1,6 +1,10 @@
 /** When a server last booted from a backup. */
+
+import { type CopyResult, sectionsOf } from '../../../../proto/copy-result.ts';
 import type { ShownDrill } from '../../../../proto/rest/cluster/backup-drill.ts';
+import { drillResult } from '../../../../proto/restore-result.ts';
 import { cluster } from '../api.ts';
+import { resultBanners } from '../backups/result.ts';
 import { type Action, buttons } from '../ui/action.ts';
 import { openNotice } from '../ui/dialog.ts';
 import { duration, timeAgo } from '../ui/format.ts';
@@ -19,6 +23,12 @@ const screenshotAction = ({ serverId: server, name, target }: ShownDrill): Actio
   },
 });
 
+const resultAction = ({ name }: ShownDrill, result: CopyResult): Action => ({
+  label: 'Result',
+  when: sectionsOf(result).length > 0,
+  run: () => openNotice(`Last drill of ${name}`, resultBanners(result)),
+});
+
 const drillFacts = (drill: ShownDrill): Children => {
   const { result, bootedAtMs, postponedBecause } = drill;
   const takenMs = (result?.restoreMs ?? 0) + (result?.bootMs ?? 0);
@@ -34,7 +44,11 @@ const drillFacts = (drill: ShownDrill): Children => {
         ${result?.status === 'unchecked' && badge('Not checked')}`,
       sentences.filter(Boolean).join('. '),
     ),
-    result?.hasScreenshot && buttons([screenshotAction(drill)]),
+    result &&
+      buttons([
+        resultAction(drill, drillResult(result)),
+        { ...screenshotAction(drill), when: result.hasScreenshot },
+      ]),
   ];
 };
 

@@ -3,6 +3,7 @@
 import type { RestorePoint, Timeline } from '../../../../proto/rest/cluster/rewind.ts';
 import { discards } from '../../../../proto/rest/discards.ts';
 import { cluster, compute } from '../api.ts';
+import { showResult } from '../backups/result.ts';
 import { type Action, allowed, buttons, destructive, perform } from '../ui/action.ts';
 import { choices } from '../ui/field.ts';
 import { openForm } from '../ui/form.ts';
@@ -11,7 +12,6 @@ import { type Children, html } from '../ui/html.ts';
 import { list } from '../ui/list.ts';
 import { useLive } from '../ui/live.ts';
 import { banner, card, facts, mono, twoLines, whenLoaded } from '../ui/parts.ts';
-import { showSuccess } from '../ui/toast.ts';
 import { lockActions, lockColumn } from '../volumes/point-locks.ts';
 import { isReady, replicateAction, snapshotAction } from './actions.ts';
 import type { Server } from './server.ts';
@@ -40,7 +40,7 @@ const rewindAction = (server: Server, point: RestorePoint): Action => {
         async submit({ as }) {
           const body = { to: point.id, ...(as && { as, newInstance: true }) };
           const { notes } = await cluster.call('POST /servers/:id/rewind', { id: server.id, body });
-          showSuccess([as ? `Creating ${as}.` : `Rolling ${server.name} back.`, ...notes].join(' '));
+          showResult(as ? `Creating ${as}.` : `Rolling ${server.name} back.`, notes);
         },
       }),
   };

@@ -1,4 +1,4 @@
-/** Short messages in a corner of the page. A failure stays until the user closes it. */
+/** Short messages in a corner of the page. A failure, or a message with details, stays until the user closes it. */
 
 import { createStore, useStore } from '../store.ts';
 import { type Children, html } from './html.ts';
@@ -11,6 +11,7 @@ interface Toast {
   readonly id: number;
   readonly text: string;
   readonly isFailure: boolean;
+  readonly details: Children;
 }
 
 const toasts = createStore<readonly Toast[]>([]);
@@ -18,13 +19,13 @@ let lastId = 0;
 
 const dismiss = (id: number): void => toasts.set(toasts.get().filter((toast) => toast.id !== id));
 
-const show = (text: string, isFailure: boolean): void => {
+const show = (text: string, isFailure: boolean, details?: Children): void => {
   const id = ++lastId;
-  toasts.set([...toasts.get(), { id, text, isFailure }].slice(-shownMax));
-  if (!isFailure) setTimeout(() => dismiss(id), successShownMs);
+  toasts.set([...toasts.get(), { id, text, isFailure, details }].slice(-shownMax));
+  if (!isFailure && !details) setTimeout(() => dismiss(id), successShownMs);
 };
 
-export const showSuccess = (text: string): void => show(text, false);
+export const showSuccess = (text: string, details?: Children): void => show(text, false, details);
 
 export const isCancellation = (error: unknown): boolean => (error as Error).name === 'AbortError';
 
@@ -36,10 +37,10 @@ export const clearToasts = (): void => toasts.set([]);
 
 export const Toasts = (): Children => html`<div class="toasts" aria-live="polite">
   ${useStore(toasts).map(
-    ({ id, text, isFailure }) => html`
+    ({ id, text, isFailure, details }) => html`
       <div key=${id} class="toast ${isFailure ? 'bad' : 'good'}" role=${isFailure ? 'alert' : undefined}>
         ${icon(isFailure ? 'warning' : 'check')}
-        <p>${text}</p>
+        <div><p>${text}</p>${details}</div>
         <button class="plain" aria-label="Dismiss" onClick=${() => dismiss(id)}>${icon('close')}</button>
       </div>`,
   )}

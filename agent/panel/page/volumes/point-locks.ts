@@ -3,6 +3,7 @@
 import type { LockedPoints, RestorePoint } from '../../../../proto/rest/cluster/rewind.ts';
 import { discards } from '../../../../proto/rest/discards.ts';
 import { cluster } from '../api.ts';
+import { showResult } from '../backups/result.ts';
 import { session } from '../session.ts';
 import { type Action, destructive } from '../ui/action.ts';
 import { openForm } from '../ui/form.ts';
@@ -12,7 +13,6 @@ import { list } from '../ui/list.ts';
 import { useLive } from '../ui/live.ts';
 import { section } from '../ui/page.ts';
 import type { Column } from '../ui/table.ts';
-import { showSuccess } from '../ui/toast.ts';
 
 type Owner = Pick<LockedPoints, 'kind' | 'id'>;
 type Orphan = RestorePoint & { readonly owner: LockedPoints };
@@ -63,7 +63,7 @@ const recoverAction = ({ owner: { kind, id, name }, ...point }: Orphan): Action 
       async submit({ as = '' }) {
         const body = { to: point.id, as, ...(kind === 'server' && { newInstance: true }) };
         const { notes } = await cluster.call(`POST /${kind}s/:id/rewind`, { id, body });
-        showSuccess([`Creating ${as}.`, ...notes].join(' '));
+        showResult(`Creating ${as}.`, notes);
       },
     }),
 });
