@@ -27,14 +27,13 @@ export const clockOf = ({ world, clockJumpMs = 0 }): number => epochMs + world.n
 
 /** Unsigned if the caller has no key. */
 export const callS3 = (
-  { cloud, random },
+  { cloud, random, box = random.pick(cloud.site.boxes.filter(({ ports }) => ports[s3Port])) },
   { key },
   method: string,
   path: string,
   body?: string,
   more = {},
 ): Promise<Answer> => {
-  const box = random.pick(cloud.site.boxes.filter(({ ports }) => ports[s3Port]));
   const url = new URL(`http://${box.address}:${s3Port}${path}`);
   const headers = { ...(body && { 'content-md5': hash('md5', body, 'base64') }), ...more };
   const sign = key ? signed(key, method, url, body ?? '', clockOf(cloud)) : (same) => same;

@@ -8,6 +8,7 @@ import { noteBoots } from './areas/machines.ts';
 import { isCalm, ways } from './areas/server-states.ts';
 import { areas } from './areas.ts';
 import { blank, checkDisks } from './disks.ts';
+import { episodeNames, playEpisode } from './episodes/episodes.ts';
 import { checkHosts, faults } from './faults.ts';
 import { handOver } from './hand-over.ts';
 import { newModel } from './model.ts';
@@ -20,6 +21,7 @@ const laws = areas.flatMap((area) => area.laws ?? []);
 /** How often the next action is on the same resource, and how often the tenant may change. */
 const [stayShare, switchShare] = [0.7, 0.05];
 const faultShare = 0.6;
+const episodesPerPause = 3;
 
 /** What each tenant has, whichever actions the seed uses. */
 const firstActions = [
@@ -46,13 +48,14 @@ const firstActions = [
 ];
 
 const prepare = async (cloud: Cloud, hostCount: number): Promise<void> => {
-  Object.assign(cloud, { areGuestsIdle: true, backups: new Map() });
+  Object.assign(cloud, { areGuestsIdle: true, hasLan: true, backups: new Map() });
   cloud.site = await buildSite(
     cloud,
     'a',
     Array.from({ length: hostCount }, () => ({})),
   );
-  Object.assign(cloud, await addTenants(cloud, 0));
+  // The LAN is left to the episode that makes a network of it.
+  Object.assign(cloud, await addTenants(cloud, 0, false));
   await must(cloud, 'POST', `${compute}/flavors`, {
     flavor: { id: 'local', name: 'local', ram: 128, vcpus: 1, disk: 1 },
   });
@@ -83,6 +86,9 @@ export const startRun = async (cloud: Cloud, random: Prng, hostCount: number, fo
   };
   const usedFaults =
     focus.faults ?? Object.keys(faults).filter((name) => name === 'lost host' || random.chance(faultShare));
+  const episodes = [
+    ...(focus.episodes ?? (focus.actions ? [] : random.sample(episodeNames, episodeNames.length))),
+  ];
   let [[tenant], last] = [cloud.tenants, undefined];
 
   const turnFor = (title: string) => newTurn(shared, random.fork(), tenant, title);
@@ -121,9 +127,11 @@ export const startRun = async (cloud: Cloud, random: Prng, hostCount: number, fo
       const done = action && (await step(newTurn(shared, own, tenant, action.title, action), last));
       if (done) last = done.doc;
     },
-    /** Compares all, after a fault if the seed has one that is possible now. */
+    /** Compares all, after some episodes, and a fault if the seed has one that is possible now. */
     async pause(): Promise<void> {
       last = undefined;
+      for (const episode of episodes.splice(0, episodesPerPause))
+        if (cloud.world.allows('operation')) await playEpisode(turnFor(`the episode ${episode}`), episode);
       const [name] = random.sample(
         usedFaults.filter((each) => faults[each].isPossible?.(turnFor(each)) ?? true),
         1,

@@ -12,6 +12,7 @@ export interface Focus {
   readonly operations?: number;
   /** Only those whose titles it matches. */
   readonly actions?: RegExp;
+  readonly episodes?: readonly string[];
   readonly faults?: readonly string[];
   readonly handsOver?: boolean;
 }

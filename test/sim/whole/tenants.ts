@@ -43,7 +43,7 @@ const addApiAddress = async (cloud: Cloud, outsideId: string) => {
   check(isRefused(await float(apiAddress)), 'Once', 'the one address has become a floating IP');
 };
 
-export const addCommons = async (cloud: Cloud) => {
+export const addCommons = async (cloud: Cloud, isOnLan = cloud.hasLan) => {
   const image = { name: 'common', disk_format: 'raw', container_format: 'bare', visibility: 'public' };
   const { id: imageId } = await must(cloud, 'POST', '/image/v2/images', image);
   await must(
@@ -58,7 +58,7 @@ export const addCommons = async (cloud: Cloud) => {
       extra_specs: { 'shoal:root_disk': 'replicated' },
     });
   }
-  const flat = cloud.hasLan && { 'provider:network_type': 'flat', 'provider:physical_network': lanCidr };
+  const flat = isOnLan && { 'provider:network_type': 'flat', 'provider:physical_network': lanCidr };
   const { network: outside } = await must(cloud, 'POST', `${network}/networks`, {
     network: { name: 'outside', 'router:external': true, ...flat },
   });
@@ -66,13 +66,13 @@ export const addCommons = async (cloud: Cloud) => {
   await must(cloud, 'POST', `${network}/subnets`, {
     subnet: { network_id: outside.id, ip_version: 4, cidr: lanCidr, enable_dhcp: false, allocation_pools },
   });
-  if (cloud.hasLan) await addApiAddress(cloud, outside.id);
+  if (isOnLan) await addApiAddress(cloud, outside.id);
   return { imageId, outsideId: outside.id };
 };
 
 /** Two projects of the default domain, and in some runs the project `admin`. `outsiders` are named as in `test/authority/who.ts`. */
-export const addTenants = async (cloud: Cloud, adminShare = 0.3) => {
-  const commons = await addCommons(cloud);
+export const addTenants = async (cloud: Cloud, adminShare = 0.3, isOnLan = cloud.hasLan) => {
+  const commons = await addCommons(cloud, isOnLan);
   const { roles } = await must(cloud, 'GET', `${identity}/roles`);
   const roleIds = Object.fromEntries(roles.map(({ id, name }) => [name, id]));
   const addCaller = async (name, role, kind, id) => {

@@ -13,6 +13,7 @@ const octavia = (plural, more) => ({
   filters: ['name'],
   weight: 2,
   ignored: ['operating_status', 'provisioning_status'],
+  drifts: true,
   ...more,
 });
 
@@ -39,6 +40,7 @@ const kinds = {
   }),
   member: {
     max: 4,
+    drifts: true,
     ignored: ['operating_status', 'provisioning_status'],
     refs: { $parent: ['pool', 'cascade'], subnet_id: ['subnet', 'refuse'] },
     async list({ model, read }) {
@@ -61,6 +63,9 @@ const changing = (more) => (turn, doc) => ({ fields: turn.some({ ...common(turn)
 const listenerFields = ({ random }) => ({
   connection_limit: 10 + random.int(90),
   timeout_client_data: 1000 + random.int(900),
+  timeout_member_connect: 2000 + random.int(900),
+  timeout_member_data: 3000 + random.int(900),
+  timeout_tcp_inspect: 4000 + random.int(900),
   allowed_cidrs: [`192.0.${random.int(9)}.0/24`],
 });
 const persistence = {
@@ -216,11 +221,17 @@ const specOf = (model, balancer) => {
     adminStateUp: balancer.admin_state_up,
     listeners: enabled('listener', balancer).map((each) => ({
       id: each.id,
+      protocol: each.protocol,
       port: each.protocol_port,
       poolId: pools.find(({ id }) => id === each.default_pool_id)?.id ?? null,
       connectionLimit: each.connection_limit,
       allowedCidrs: each.allowed_cidrs,
-      timeoutsMs: { clientData: each.timeout_client_data },
+      timeoutsMs: {
+        clientData: each.timeout_client_data,
+        memberConnect: each.timeout_member_connect,
+        memberData: each.timeout_member_data,
+        tcpInspect: each.timeout_tcp_inspect,
+      },
     })),
     pools: pools.map((pool) => {
       const [monitor] = enabled('monitor', pool);
@@ -233,6 +244,7 @@ const specOf = (model, balancer) => {
           id: each.id,
           address: each.address,
           port: each.protocol_port,
+          subnetId: each.subnet_id,
           weight: each.weight,
           isBackup: each.backup,
           monitorPort: each.monitor_port,
@@ -270,6 +282,33 @@ function* copiesMatch(model, { cloud }) {
     yield !copies.some(({ balancer }) => balancer.id === id) && `no host runs load balancer ${id}`;
 }
 
+/** No member fails here. */
+function* statusesMatch(model) {
+  const isUp = (kind: string, id: string): boolean => model.get(kind, id)?.admin_state_up;
+  const isServed = (pool) =>
+    isUp('balancer', pool.$parent) &&
+    pool.admin_state_up &&
+    model.where('listener', 'default_pool_id', pool.id).some((each) => each.admin_state_up);
+  const online = (isOn: boolean): string => (isOn ? 'ONLINE' : 'OFFLINE');
+  const statuses = {
+    balancer: () => 'ONLINE',
+    listener: ({ $parent }) => online(isUp('balancer', $parent)),
+    pool: (pool) => online(isServed(pool)),
+    member({ $parent, weight }) {
+      const pool = model.get('pool', $parent);
+      if (!isUp('monitor', pool.healthmonitor_id) || !isUp('balancer', pool.$parent)) return 'NO_MONITOR';
+      return isServed(pool) && weight === 0 ? 'DRAINING' : online(isServed(pool));
+    },
+  };
+  for (const [kind, statusOf] of Object.entries(statuses))
+    for (const doc of model.all(kind))
+      yield differs(
+        `the ${kind} ${doc.id}`,
+        { provisioning_status: 'ACTIVE', operating_status: doc.admin_state_up ? statusOf(doc) : 'OFFLINE' },
+        doc,
+      );
+}
+
 const quotaKinds = {
   loadbalancer: 'balancer',
   listener: 'listener',
@@ -289,5 +328,5 @@ const quotas = quotaArea(
 export const balancers: Area = {
   kinds: { ...kinds, ...quotas.kinds },
   actions: inApi('loadBalancer ', { ...actions, ...quotas.actions }),
-  laws: [copiesMatch, ...quotas.laws],
+  laws: [copiesMatch, statusesMatch, ...quotas.laws],
 };

@@ -1,5 +1,6 @@
 /** What each host's data plane was told of the networks, and what it made of that for the kernel. */
 import { differs, idsOf } from '../compare.ts';
+import { kernelMatches, protocolNumbers } from './kernel.ts';
 import { interfacesOf } from './network-model.ts';
 import { hostField, portsOf } from './server-states.ts';
 
@@ -12,7 +13,10 @@ const portSpec = (port) => ({
   adminStateUp: port.admin_state_up,
   portSecurity: port.port_security_enabled,
   securityGroupIds: port.security_groups,
-  addressPairs: port.allowed_address_pairs.map((pair) => ({ address: pair.ip_address })),
+  addressPairs: port.allowed_address_pairs.map((pair) => ({
+    address: pair.ip_address,
+    macAddress: pair.mac_address,
+  })),
   dhcpOptions: port.extra_dhcp_opts.map((option) => ({ value: option.opt_value })),
 });
 
@@ -56,7 +60,8 @@ const routerSpec = (model, router) => {
 
 const ruleSpec = (rule) => ({
   direction: rule.direction,
-  protocol: { tcp: 6, udp: 17 }[rule.protocol] ?? null,
+  ipVersion: Number(rule.ethertype.at(-1)),
+  protocol: protocolNumbers[rule.protocol] ?? null,
   portMin: rule.port_range_min,
   portMax: rule.port_range_max,
   remoteCidr: rule.remote_ip_prefix,
@@ -68,7 +73,7 @@ const addressesIn = (model, group) =>
     .all('port', (port) => port.security_groups.includes(group))
     .flatMap((port) => [...port.fixed_ips, ...port.allowed_address_pairs].map((each) => each.ip_address));
 
-function* portMatches(model, port, topology, kernelText: string) {
+function* portMatches(model, port, topology) {
   const network = model.get('network', port.network_id);
   const told = topology?.networks.find(({ id }) => id === network.id);
   yield differs(`the data plane's network ${network.id}`, networkSpec(model, network), told);
@@ -100,18 +105,6 @@ function* portMatches(model, port, topology, kernelText: string) {
         [...new Set(addressesIn(model, id))],
         [...new Set(topology.groupAddresses[id]?.map((each) => each.replace('/32', '')))],
       );
-  if (!port.admin_state_up || !network.admin_state_up) return;
-  const isRouted = ({ router_id }) => model.get('router', router_id)?.admin_state_up;
-  const needed = [
-    port.mac_address,
-    ...rules.flatMap((rule) => (rule.remote_ip_prefix ? [rule.port_range_min, rule.port_range_max] : [])),
-    ...model
-      .where('floatingip', 'port_id', port.id)
-      .filter(isRouted)
-      .map((ip) => ip.floating_ip_address),
-  ];
-  for (const text of needed)
-    yield !kernelText.includes(text) && `the kernel was not told of ${text}, for port ${port.id}`;
 }
 
 export function* dataPlaneMatches(model, { cloud }) {
@@ -127,10 +120,14 @@ export function* dataPlaneMatches(model, { cloud }) {
     for (const server of model.where('server', hostField, box.name))
       for (const port of server.status === 'ACTIVE' ? portsOf(model, server) : []) {
         yield !plugs[port.id] && `port ${port.id} is not plugged on ${box.name}`;
-        yield* portMatches(model, port, topologies[port.network_id], kernelText);
+        yield* portMatches(model, port, topologies[port.network_id]);
+        yield* kernelMatches(model, box, port);
       }
     for (const id of Object.keys(plugs))
       yield !model.get('port', id)?.device_id && `${box.name} keeps the free port ${id} plugged`;
+    for (const ip of model.where('floatingip', 'router_id', null))
+      yield kernelText.includes(`${ip.floating_ip_address} : `) &&
+        `${box.name} still translates ${ip.floating_ip_address}`;
     for (const [, number] of kernelText.matchAll(/dport (2\d{4})\b/g))
       yield !numbers.has(Number(number)) && `the kernel of ${box.name} still has a rule for port ${number}`;
   }

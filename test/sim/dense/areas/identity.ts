@@ -172,9 +172,20 @@ const actions = {
         domain_id: parent ? parent.domain_id : domainOf(turn),
         ...(parent && { parent_id: parent.id }),
       };
-      return { fields, shows: { $parent: parent?.id }, refused: parent && !parent.enabled, may: /disabled/ };
+      return {
+        fields,
+        shows: { $parent: parent?.id, enabled: true },
+        refused: (parent && !parent.enabled) || !turn.model.get('domain', fields.domain_id)?.enabled,
+      };
     },
-    change: (turn, doc) => ({ fields: enabling(turn, doc), may: /subtree|parent|disabled/ }),
+    change(turn, doc) {
+      const fields = enabling(turn, doc);
+      const refused =
+        (fields.enabled && turn.model.get('project', doc.$parent)?.enabled === false) ||
+        (fields.enabled === false &&
+          turn.model.where('project', '$parent', doc.id).some(({ enabled }) => enabled));
+      return { fields, refused };
+    },
   }),
   ...tagActions('replaceProjectTags deleteProjectTags addProjectTag deleteProjectTag', 'project'),
   ...record('User', 'user', 'user', {

@@ -95,7 +95,14 @@ const member = (plan) =>
 const actions = {
   createImage: creation('image', undefined, ({ name, tenant }) => ({
     fields: { name: name(), disk_format: 'raw', container_format: 'bare' },
-    shows: { status: 'queued', visibility: 'shared', owner: tenant.id },
+    shows: {
+      status: 'queued',
+      visibility: 'shared',
+      owner: tenant.id,
+      protected: false,
+      min_ram: 0,
+      min_disk: 0,
+    },
   })),
   updateImage: update('image', undefined, (turn, doc) => {
     const { random } = turn;

@@ -43,6 +43,8 @@ const isInPool = ({ allocation_pools }, address: string): boolean =>
 export const newPort = (model, network, project) => ({
   network_id: network.id,
   project_id: project,
+  admin_state_up: true,
+  allowed_address_pairs: [],
   port_security_enabled: network.port_security_enabled,
   security_groups: network.port_security_enabled ? [defaultGroupOf(model, project).id] : [],
   fixed_ips: (ips) =>

@@ -28,6 +28,14 @@ const subnetFields = (turn, subnet) => ({
   host_routes: [{ destination: `172.30.${turn.random.int(9)}.0/24`, nexthop: addressIn(subnet, 9) }],
 });
 
+const newSubnet = (cidr: string) => ({
+  gateway_ip: addressIn({ cidr }, 1),
+  allocation_pools: [{ start: addressIn({ cidr }, 2), end: addressIn({ cidr }, 254) }],
+  enable_dhcp: true,
+  dns_nameservers: [],
+  host_routes: [],
+});
+
 const createSubnet = (turn) => {
   const network = turn.pick('network');
   const number = turn.number();
@@ -37,7 +45,7 @@ const createSubnet = (turn) => {
     const taken = turn.model.get('subnet', network.subnets[0]);
     if (taken && turn.random.chance(0.2)) return { fields: { ...base, cidr: taken.cidr }, refused: true };
     const fields = { ...base, cidr, ...(!turn.isPreparing && turn.some(subnetFields(turn, { cidr }))) };
-    return { fields, shows: { gateway_ip: addressIn({ cidr }, 1) }, may: /same subnet pool/ };
+    return { fields, shows: { ...newSubnet(cidr), ...fields }, may: /same subnet pool/ };
   }
   const pool = turn.pick('subnetpool');
   const isNew = (given) =>
@@ -65,7 +73,10 @@ const changePort = (turn, port) => {
     () =>
       isOwners && {
         allowed_address_pairs: [
-          { ip_address: `172.29.0.${1 + random.int(9)}`, mac_address: port.mac_address },
+          {
+            ip_address: `172.29.0.${1 + random.int(9)}`,
+            mac_address: random.pick([port.mac_address, 'fa:16:3f:00:00:01']),
+          },
         ],
       },
     () => ({ extra_dhcp_opts: [{ opt_name: 'tftp-server', opt_value: turn.name(), ip_version: 4 }] }),
@@ -114,10 +125,17 @@ const actions = {
   ...record('Network', 'network', 'network', {
     create: (turn) => ({
       fields: { ...labels(turn), port_security_enabled: turn.isPreparing || turn.random.chance(0.8) },
+      shows: {
+        admin_state_up: true,
+        shared: false,
+        'router:external': false,
+        mtu: (mtu) => mtu >= 1300 && mtu < 1500,
+      },
     }),
     change: (turn) => ({
       fields: turn.some({
         ...labels(turn),
+        port_security_enabled: turn.random.chance(0.8),
         mtu: 1300 + turn.random.int(100),
         admin_state_up: turn.random.chance(0.8),
       }),
@@ -161,6 +179,7 @@ const actions = {
         ...labels(turn),
         ...((turn.isPreparing || turn.flag()) && { external_gateway_info: gatewayOf(turn) }),
       },
+      shows: { admin_state_up: true, routes: [] },
     }),
     change: changeRouter,
   }),
@@ -225,7 +244,7 @@ const actions = {
       if (turn.random.chance(0.15)) {
         const twin = turn.own('rule', ({ protocol }) => protocol);
         const names =
-          'security_group_id direction protocol port_range_min port_range_max remote_ip_prefix remote_group_id';
+          'security_group_id direction ethertype protocol port_range_min port_range_max remote_ip_prefix remote_group_id';
         return {
           fields: Object.fromEntries(names.split(' ').map((name) => [name, twin[name]])),
           refused: true,
@@ -242,7 +261,13 @@ const actions = {
           ? { remote_ip_prefix: '192.0.2.0/24' }
           : { remote_group_id: turn.pick('securityGroup').id }),
       };
-      return { fields };
+      const other = turn.random.pick([
+        {},
+        {},
+        { protocol: 'icmp', port_range_min: 1 + (first % 250), port_range_max: turn.random.int(250) },
+        { ethertype: 'IPv6', ...(fields.remote_ip_prefix && { remote_ip_prefix: 'fd00::/8' }) },
+      ]);
+      return { fields: { ...fields, ...other }, may: other.protocol && /RuleExists/ };
     },
   }),
   ...record('RbacPolicy', 'rbacPolicy', 'rbac_policy', {

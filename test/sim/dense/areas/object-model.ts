@@ -1,7 +1,7 @@
 /** What a reader must find of an object. Each bucket has three keys, and the model has each key's versions, newest first. A delete marker has no data. */
 import { hash } from 'node:crypto';
 import { isOk } from '../../whole/site.ts';
-import { any } from '../compare.ts';
+import { any, difference } from '../compare.ts';
 import { callS3 } from '../routes.ts';
 import { currentOf, keys, ownerOf, swiftPath, tagsIn, unprefixed } from './buckets.ts';
 
@@ -44,7 +44,13 @@ export const object = {
         ? [await s3(turn, doc), 'x-amz-meta-']
         : [await turn.cloud.site.call(owner, 'GET', swiftPath(doc.$project, doc.id)), 'x-object-meta-'];
       return isOk(answer)
-        ? { data: digest(answer.text), metadata: unprefixed(prefix, answer.headers) }
+        ? {
+            data: digest(answer.text),
+            metadata: unprefixed(prefix, answer.headers),
+            type: answer.headers['content-type'],
+            language: answer.headers['content-language'],
+            etag: answer.headers.etag.replaceAll('"', ''),
+          }
         : null;
     },
     async versions(doc, turn) {
@@ -87,10 +93,10 @@ export const object = {
   derived: {
     content(doc) {
       const current = currentOf(doc);
-      const wanted =
-        current && JSON.stringify([digest(current.data), Object.entries(current.metadata).sort()]);
-      return (found) =>
-        (found ? JSON.stringify([found.data, Object.entries(found.metadata).sort()]) : undefined) === wanted;
+      if (!current) return null;
+      const { data, metadata, type = any, language, isMultipart } = current;
+      const isSame = (found) => !difference(metadata, found);
+      return { data: digest(data), metadata: isSame, type, language, etag: isMultipart ? any : digest(data) };
     },
     versions: ({ $versions }) =>
       $versions.map(({ id, data }, at) => ({

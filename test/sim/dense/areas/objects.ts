@@ -12,6 +12,16 @@ const isShut = ({ openness }) => !openness.s3 && !openness.swift;
 
 /** In a row, in a row's body, or in chunks. */
 const newData = ({ name, random }) => name().padEnd(random.pick([20, 20, 5_000, 70_000]), '.');
+/** What a write says of an object, and its headers in the API that has this prefix. */
+const newFacts = (turn, prefix: string) => {
+  const facts = { metadata: newEntries(turn), type: `text/${turn.name()}`, language: turn.name() };
+  const headers = {
+    ...prefixed(prefix, facts.metadata),
+    'content-type': facts.type,
+    'content-language': facts.language,
+  };
+  return [facts, headers];
+};
 const hasQuota = ({ swift }) => swift.metadata['quota-count'];
 const isLocked = (version) => version?.isHeld || version?.mode;
 
@@ -65,10 +75,9 @@ const withUpload = (plan, more?) =>
   );
 
 const put = (turn, doc) => {
-  const [metadata, data] = [newEntries(turn), newData(turn)];
-  const headers = prefixed('x-amz-meta-', metadata);
+  const [[facts, headers], data] = [newFacts(turn, 'x-amz-meta-'), newData(turn)];
   const way = turn.random.int(6);
-  if (way > 3) return write(turn, doc, { data, metadata }, { body: data, headers });
+  if (way > 3) return write(turn, doc, { data, ...facts }, { body: data, headers });
   if (way === 3) {
     const [current, isRight] = [currentOf(doc), turn.flag()];
     if (current?.isMultipart) return undefined;
@@ -80,7 +89,7 @@ const put = (turn, doc) => {
     return write(
       turn,
       doc,
-      { data, metadata, tag },
+      { data, ...facts, tag },
       { body: data, headers: { ...headers, ...more }, refused: !isRight || !current },
     );
   }
@@ -88,7 +97,7 @@ const put = (turn, doc) => {
     return write(
       turn,
       doc,
-      { data, metadata },
+      { data, ...facts },
       { body: data, headers: { ...headers, 'if-none-match': '*' }, refused: currentOf(doc) },
     );
   const source = turn.pick('object', (each) => each !== doc && currentOf(each) && isShut(each));
@@ -97,7 +106,7 @@ const put = (turn, doc) => {
   const copy = {
     data: from.data,
     tag: tag || from.tag,
-    metadata: isReplacing ? metadata : from.metadata,
+    ...(isReplacing ? facts : { metadata: from.metadata, type: from.type, language: from.language }),
     isMultipart: from.isMultipart,
   };
   return write(turn, doc, copy, {
@@ -204,13 +213,13 @@ const s3Actions = {
     };
   }),
   'POST:object?uploads': on('object', (turn, doc) => {
-    const metadata = newEntries(turn);
+    const [facts, headers] = newFacts(turn, 'x-amz-meta-');
     return (
       !doc.upload && {
-        headers: prefixed('x-amz-meta-', metadata),
+        headers,
         may: /quota/i,
         effect: (_json, { text }) =>
-          Object.assign(doc, { upload: tagsIn(text, 'UploadId')[0], $upload: { metadata } }),
+          Object.assign(doc, { upload: tagsIn(text, 'UploadId')[0], $upload: facts }),
       }
     );
   }),
@@ -253,15 +262,15 @@ const s3Actions = {
 
 const swiftActions = {
   putObject: on('object', (turn, doc) => {
-    const [metadata, data] = [newEntries(turn), newData(turn)];
+    const [[facts, told], data] = [newFacts(turn, 'x-object-meta-'), newData(turn)];
     const [isWrong, mustBeNew] = [0.15, 0.2].map((share) => !turn.isPreparing && turn.random.chance(share));
     const headers = {
-      ...prefixed('x-object-meta-', metadata),
+      ...told,
       etag: digest(isWrong ? '' : data),
       ...(mustBeNew && { 'if-none-match': '*' }),
     };
     const refused = isWrong || (mustBeNew && currentOf(doc));
-    return write(turn, doc, { data, metadata }, { ids: swiftIds(doc), body: data, headers, refused });
+    return write(turn, doc, { data, ...facts }, { ids: swiftIds(doc), body: data, headers, refused });
   }),
   copyObject: on('object', (turn, doc) => {
     const source = turn.pick('object', (each) => each !== doc && isShut(each));
@@ -278,6 +287,8 @@ const swiftActions = {
       {
         data: from?.data,
         tag: from?.tag,
+        type: from?.type,
+        language: isFresh ? undefined : from?.language,
         isMultipart: from?.isMultipart,
         metadata: { ...(!isFresh && from?.metadata), ...entries },
       },
@@ -285,8 +296,14 @@ const swiftActions = {
     );
   }),
   updateObject: onCurrent((turn, _current, _bucket, doc) => {
-    const metadata = newEntries(turn);
-    return { ids: swiftIds(doc), headers: prefixed('x-object-meta-', metadata), sets: { metadata } };
+    const [sets, headers] = newFacts(turn, 'x-object-meta-');
+    if (turn.flag()) return { ids: swiftIds(doc), headers, sets };
+    const { metadata } = sets;
+    return {
+      ids: swiftIds(doc),
+      headers: prefixed('x-object-meta-', metadata),
+      sets: { metadata, language: undefined },
+    };
   }),
   deleteObject: on(
     'object',
