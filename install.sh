@@ -90,8 +90,9 @@ build_checkout() {
   if [ ! -x "$here/$node" ] || ! (cd "$here" && npm ls --omit=dev >/dev/null 2>&1); then
     source=$work/source
     mkdir "$source"
-    (cd "$here" && cp -R package.json package-lock.json .npmrc install.sh LICENSE agent cli proto "$source")
-    (cd "$source" && npm ci --omit=dev --loglevel=error)
+    (cd "$here" && cp -R package.json package-lock.json .npmrc install.sh LICENSE ./*.md agent cli docs proto "$source")
+    # The manual's generator is a development dependency.
+    (cd "$source" && npm ci --include=dev --loglevel=error)
   fi
   "$source/$node" --no-warnings "$source/cli/packaging/main.ts" stage "$work/new"
 }

@@ -1,6 +1,7 @@
 /**
  * Serves the panel's files without a build step: types are stripped and library names become paths when a file is
  * first requested. The files hold no secrets; the page uses the public APIs with the user's own token.
+ * The manual is served beside it, as the build has left it.
  *
  * A request's path is only looked up in a list of known files. It never becomes a file name.
  */
@@ -10,11 +11,13 @@ import { readFile } from 'node:fs/promises';
 import { stripTypeScriptTypes } from 'node:module';
 import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { gunzip } from 'node:zlib';
 import { ShoalError } from '../../proto/error.ts';
 import { asModule, libraryFiles, libraryPaths } from './libraries.ts';
 
 export interface PanelFile {
-  /** 200, or 304 when the caller already has this version. */
+  /** 200, 302, or 304 when the caller already has this version. */
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;
   readonly body?: Uint8Array;
@@ -25,6 +28,9 @@ const mediaTypes: Readonly<Record<string, string>> = {
   '.html': 'text/html; charset=utf-8',
   '.css': 'text/css; charset=utf-8',
   '.svg': 'image/svg+xml',
+  '.png': 'image/png',
+  '.json': 'application/json',
+  '.txt': 'text/plain; charset=utf-8',
   '.woff2': 'font/woff2',
   '.ts': script,
   '.js': script,
@@ -50,6 +56,12 @@ const policyFor = (others: readonly string[]): string =>
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
 
+/** The first folder applies in a package, whose root is the build, and the second in a checkout. */
+const manualFiles = (): (readonly [string, string])[] =>
+  [`${root}manual/`, `${root}dist/manual/`].flatMap((cwd) =>
+    globSync('**/*.gz', { cwd }).map((file) => [`manual/${file.slice(0, -3)}`, cwd + file] as const),
+  );
+
 /** Maps each URL path, without its first slash, to a file. */
 const listFiles = (): Map<string, string> => {
   // The page's imports of `../../../proto/` resolve to `/proto/`.
@@ -58,6 +70,7 @@ const listFiles = (): Map<string, string> => {
     ['', `${root}agent/panel/page/index.html`],
     ...own.map((file) => [file.replace(/^agent\//, ''), root + file] as const),
     ...libraryFiles(),
+    ...manualFiles(),
   ]);
 };
 
@@ -78,12 +91,15 @@ const resolveImports = (code: string): string =>
     )
     .replace(/^\/\/# sourceMappingURL=.*$/m, '');
 
+const read = async (file: string): Promise<Uint8Array> => {
+  if (file.endsWith('.gz')) return promisify(gunzip)(await readFile(file));
+  if (mediaTypes[extname(file)] !== script) return readFile(file);
+  return Buffer.from(resolveImports(asModule(file, await readScript(file))));
+};
+
 const load = async (file: string): Promise<PanelFile> => {
-  const mediaType = mediaTypes[extname(file)] ?? 'application/octet-stream';
-  const body =
-    mediaType === script
-      ? Buffer.from(resolveImports(asModule(file, await readScript(file))))
-      : await readFile(file);
+  const mediaType = mediaTypes[extname(file.replace(/\.gz$/, ''))] ?? 'application/octet-stream';
+  const body = await read(file);
   return {
     status: 200,
     body,
@@ -99,6 +115,15 @@ const load = async (file: string): Promise<PanelFile> => {
   };
 };
 
+const manualIndex = 'manual/index.html';
+
+const whyMissing = (path: string, files: ReadonlyMap<string, string>): string => {
+  if (!path.startsWith('manual/')) return 'the panel is at /, and has no such file';
+  return files.has(manualIndex)
+    ? 'the manual is at /manual/, and has no such page'
+    : 'this installation was built without the manual. Run "npm ci" in its checkout, and install or start it again';
+};
+
 /** Takes a decoded path without its first slash, and the origins of the other hosts. Throws NOT_FOUND. */
 export type Panel = (path: string, ifNoneMatch?: string, others?: readonly string[]) => Promise<PanelFile>;
 
@@ -108,11 +133,12 @@ export const openPanel = (): Panel => {
   const cache = new Map<string, PanelFile>();
   return async (path, ifNoneMatch, others = []) => {
     files ??= listFiles();
-    const file = files.get(path);
+    if (path === 'manual') return { status: 302, headers: { location: '/manual/' } };
+    const file = files.get(path === 'manual/' ? manualIndex : path);
     if (file === undefined)
-      throw new ShoalError('NOT_FOUND', `Cannot show "/${path}": the panel is at /, and has no such file`);
-    const loaded = cache.get(path) ?? (await load(file));
-    cache.set(path, loaded);
+      throw new ShoalError('NOT_FOUND', `Cannot show "/${path}": ${whyMissing(path, files)}`);
+    const loaded = cache.get(file) ?? (await load(file));
+    cache.set(file, loaded);
     const found: PanelFile = {
       ...loaded,
       headers: { ...loaded.headers, 'content-security-policy': policyFor(others) },

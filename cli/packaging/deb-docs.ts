@@ -1,5 +1,5 @@
 /** The documents in the Debian package: the manual, the man page, the changelog and the licence. */
-import { cpSync, globSync, mkdirSync, writeFileSync } from 'node:fs';
+import { cpSync, globSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import manifest from '../../package.json' with { type: 'json' };
@@ -19,6 +19,7 @@ const copyright = `shoal is licensed under the Apache License, Version 2.0. On D
 Copyright (C) the shoal project's contributors.
 
 The package includes Node.js and libraries from npm. Each has its licence beside it, below /usr/lib/shoal/node_modules.
+The licences of the libraries in the manual's site are in /usr/lib/shoal/dist/manual/licences.txt.gz.
 
 It includes Secure Boot certificates, Copyright (C) Microsoft Corporation, under BSD-2-Clause-Patent. That licence is
 beside them, in /usr/lib/shoal/dist/agent/hypervisor/secure-boot/microsoft.
@@ -43,6 +44,7 @@ export const addDocuments = (root: string, signature: Signature): void => {
   // The pages keep their names and places, so that their links work.
   for (const path of ['docs', ...globSync('*.md', { cwd: sourceRoot })])
     cpSync(join(sourceRoot, path), join(folder, path), { recursive: true });
+  rmSync(join(folder, 'docs/.vitepress'), { recursive: true });
   writeFileSync(join(folder, 'copyright'), copyright);
   compress(join(folder, 'changelog.gz'), changelog(signature));
   compress(join(root, 'usr/share/man/man1/shoal.1.gz'), manPage(program, signature.date));

@@ -28,7 +28,7 @@ if (!process.env._PACOTE_NO_PREPARE_) {
   restoreGlobalDestination();
   if (!existsSync(node)) {
     const local = ['--global=false', '--location=project', '--dry-run=false'];
-    run('npm', 'ci', '--omit=dev', '--ignore-scripts', ...local);
+    run('npm', 'ci', '--include=dev', '--ignore-scripts', ...local);
     run('npm', 'rebuild', 'node', ...local);
   }
   run(node, '--disable-warning=ExperimentalWarning', 'cli/packaging/main.ts', 'build');

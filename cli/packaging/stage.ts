@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { basename, dirname, join, resolve } from 'node:path';
 import manifest from '../../package.json' with { type: 'json' };
 import { build, sourceRoot } from './build.ts';
+import { buildManual } from './build-manual.ts';
 
 /** Paths of the packages that are needed at run time. */
 const runtimePackages = (): string[] => {
@@ -25,6 +26,7 @@ const isNeeded = (path: string): boolean => {
 
 export const stage = (target: string): void => {
   build(join(target, 'dist'));
+  buildManual(join(target, 'dist'));
   const nodeLicense = `node_modules/node/node_modules/node-${process.platform}-${process.arch}/LICENSE`;
   // npm skips optional packages for other platforms, and a second `npm install` deletes Node's licence.
   const installed = [nodeLicense, ...runtimePackages()].filter((path) => existsSync(join(sourceRoot, path)));

@@ -1,8 +1,10 @@
 /** The reference of health findings, from the table of codes. */
 
 import { type FindingCode, findingTable } from '../../proto/finding/codes.ts';
+import type { FindingKind } from '../../proto/finding/kind.ts';
 import { reasonTable } from '../../proto/finding/reasons.ts';
 import { finding, isAdvice } from '../../proto/finding.ts';
+import { page } from './markdown.ts';
 
 const adviceCodes = Object.keys(findingTable)
   .filter((code) => isAdvice(finding(code as FindingCode, '')))
@@ -18,7 +20,7 @@ const introduction = `# Health findings
 | Field | Content |
 |---|---|
 | \`code\` | One of the codes below. A newer release can add codes. |
-| \`reason\` | Under a code that covers several conditions: [which one](#reasons) it is. It may be absent, and a newer release can add reasons. |
+| \`reason\` | Under a code that covers several conditions: which one it is. The finding then has the severity of its code, and the next step of its reason. The field may be absent, and a newer release can add reasons. |
 | \`severity\` | \`critical\` makes health red. \`warning\` needs an operator, and \`info\` ends by itself or was asked for; both make it yellow, unless the finding is advice. |
 | \`subject\` | What the finding is about, as described below |
 | \`text\`, \`nextStep\` | What is wrong, and what to do |
@@ -33,31 +35,22 @@ ${adviceCodes.join(', ')}.
 [Failure and recovery](../operate/recovery.md) has the procedures. A finding that *rolls back* fails a host's turn in
 [an upgrade](../operate/upgrades.md) or a reboot of all hosts, if that host did not have it before its restart.
 
-| Code | Severity | Rolls back | Meaning | Next step |
-|---|---|---|---|---|
+## Codes
 `;
 
-const reasonsIntroduction = `
-## Reasons
+const withCommands = (text: string): string => text.replace(/"([^"]+)"/g, '`$1`');
 
-A finding with a reason has the severity of its code, and the next step of its reason.
-
-| Code | Reason | Meaning | Next step |
-|---|---|---|---|
-`;
-
-const row = (
-  code: string,
-  cells: string,
-  { meaning, nextStep }: { meaning: string; nextStep: string },
-): string => `| \`${code}\` | ${cells} | ${meaning} | ${nextStep.replace(/"([^"]+)"/g, '`$1`')} |\n`;
+/** The panel links to each code's heading. */
+const section = (code: string, { severity, rollsBack, meaning, nextStep }: FindingKind): string =>
+  page(
+    `### ${code}`,
+    `${meaning}. Severity: ${severity}${rollsBack ? ', and it rolls back' : ''}.`,
+    `**Next step:** ${withCommands(nextStep)}`,
+    Object.entries(reasonTable)
+      .filter(([, kind]) => kind.code === code)
+      .map(([reason, kind]) => `- Reason \`${reason}\`: ${kind.meaning}. ${withCommands(kind.nextStep)}`)
+      .join('\n'),
+  );
 
 export const findingsReference = (): string =>
-  [
-    introduction,
-    ...Object.entries(findingTable).map(([code, kind]) =>
-      row(code, `${kind.severity} | ${kind.rollsBack ? 'yes' : 'no'}`, kind),
-    ),
-    reasonsIntroduction,
-    ...Object.entries(reasonTable).map(([reason, kind]) => row(kind.code, `\`${reason}\``, kind)),
-  ].join('');
+  [introduction, ...Object.entries(findingTable).map(([code, kind]) => section(code, kind))].join('\n');

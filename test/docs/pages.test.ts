@@ -3,19 +3,17 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, globSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import test from 'ava';
+import { findingSection, pageSections } from '../../agent/panel/page/manual.ts';
+import { anchorOf, sidebarOf, sitePathOf } from '../../cli/packaging/manual-pages.ts';
+import { findingTable } from '../../proto/finding/codes.ts';
 import { generatedPages } from './main.ts';
 
 const pages = globSync(['*.md', 'docs/**/*.md']);
 const proseOf = (page) => readFileSync(page, 'utf8').replaceAll(/^ *```.*?^ *```/gms, '');
 
-/** As GitHub derives them from headings. */
-const anchorsOf = (page) =>
-  [...proseOf(page).matchAll(/^#+ (.*)/gm)].map(([, heading]) =>
-    heading
-      .toLowerCase()
-      .replaceAll(/[^\w -]/g, '')
-      .replaceAll(' ', '-'),
-  );
+const anchorsOf = (page) => [...proseOf(page).matchAll(/^#+ (.*)/gm)].map(([, heading]) => anchorOf(heading));
+const isBroken = ({ target, anchor }) =>
+  !existsSync(target) || (anchor && !anchorsOf(target).includes(anchor));
 
 const links = pages.flatMap((page) =>
   [...proseOf(page).matchAll(/\]\((?!\w+:)([^)#]*)(?:#([^)]*))?\)/g)].map(([, path, anchor]) => ({
@@ -26,10 +24,28 @@ const links = pages.flatMap((page) =>
 );
 
 test('docs: every link leads to a file, and to a heading if it names one', (t) => {
-  const broken = links.filter(
-    ({ target, anchor }) => !existsSync(target) || (anchor && !anchorsOf(target).includes(anchor)),
+  t.deepEqual(links.filter(isBroken), []);
+});
+
+test('docs: every page of the panel and every finding links to a section that exists', (t) => {
+  const paths = [...readFileSync('agent/panel/page/shell/routes.ts', 'utf8').matchAll(/([\w-]+)'?: async/g)];
+  t.deepEqual(
+    Object.keys(pageSections),
+    paths.map(([, path]) => path),
   );
-  t.deepEqual(broken, []);
+  const sections = [...Object.values(pageSections), ...Object.keys(findingTable).map(findingSection)];
+  const panelLinks = sections
+    .map((section) => section.split('#'))
+    .map(([page, anchor]) => ({ target: join('docs', page), anchor }));
+  t.deepEqual(panelLinks.filter(isBroken), []);
+});
+
+test("docs: the site's sidebar has every page", (t) => {
+  const listed = sidebarOf('.').flatMap(({ items }) => items.map(({ link }) => link));
+  t.deepEqual(
+    pages.filter((page) => !listed.includes(`/${sitePathOf(page)}`)),
+    ['docs/README.md'],
+  );
 });
 
 test('docs: the steps that remove an installation name every unit', (t) => {

@@ -32,9 +32,10 @@ for (const name of process.argv[2] ? [process.argv[2]] : Object.keys(sources)) {
     await machine.sh(`shoal dev up --detach ${data}`);
     await bootServer(machine, await guestImage(), data);
     assert.match(await machine.sh(`shoal launch demo --name nemo ${data} -- hostname`), /nemo$/);
-    const panel =
-      "fetch('http://127.0.0.1:9700/panel/page/main.ts').then(({ status }) => console.log(status))";
-    assert.equal(await machine.sh(`node -e "${panel}"`), '200');
+    for (const path of ['panel/page/main.ts', 'manual/']) {
+      const script = `fetch('http://127.0.0.1:9700/${path}').then(({ status }) => console.log(status))`;
+      assert.equal(await machine.sh(`node -e "${script}"`), '200', path);
+    }
     await machine.sh(`shoal dev down ${data}`);
     console.log(`ok: installed from ${name}, started a cluster, booted a server`);
   } finally {

@@ -32,14 +32,19 @@ test.serial('deb: it has the manual, a man page and a changelog of this version'
   t.true((await unpack('doc/shoal/changelog.gz')).startsWith(`shoal (${manifest.version}) `));
 });
 
-test.serial('deb: its stripped binaries run a cloud that stores an object', async (t) => {
-  const data = ['--data', join(work, 'data')];
-  t.teardown(() => shoal('dev', 'down', ...data));
-  const port = String(await takePorts(10));
-  t.like(await shoal('dev', 'up', '--hosts', '1', '--detach', '--port', port, ...data), { status: 0 });
-  t.like(await shoal('object', 'put', 'demo', 'README.md', ...data), { status: 0 });
-  t.regex((await shoal('object', 'list', 'demo', ...data)).out, /README\.md/);
-});
+test.serial(
+  'deb: its stripped binaries run a cloud that stores an object and serves the manual',
+  async (t) => {
+    const data = ['--data', join(work, 'data')];
+    t.teardown(() => shoal('dev', 'down', ...data));
+    const port = String(await takePorts(10));
+    t.like(await shoal('dev', 'up', '--hosts', '1', '--detach', '--port', port, ...data), { status: 0 });
+    t.like(await shoal('object', 'put', 'demo', 'README.md', ...data), { status: 0 });
+    t.regex((await shoal('object', 'list', 'demo', ...data)).out, /README\.md/);
+    const [{ apiUrl }] = JSON.parse((await shoal('dev', 'status', '--output', 'json', ...data)).out);
+    t.regex(await (await fetch(`${apiUrl}/manual/`)).text(), /<h1.*The shoal manual/);
+  },
+);
 
 test.serial('deb: its native module loads', async (t) => {
   const home = join(root, 'usr/lib/shoal');

@@ -6,7 +6,7 @@ export const testsElsewhere: Readonly<Record<string, readonly string[]>> = {
   balancer: ['e2e/load-balancer', 'fabric/balancing', 'kubernetes/cloud-controller'],
   base: ['e2e/every-host'],
   chunk: ['e2e/erasure', 'e2e/full-cluster', 'e2e/upkeep'],
-  cli: ['install/', 'import/', 'e2e/first-server'],
+  cli: ['install/', 'import/', 'e2e/first-server', 'e2e/panel-manual'],
   cluster: ['e2e/alerts', 'e2e/projects', 'e2e/rotate-keys', 'e2e/upkeep'],
   compose: ['e2e/every-host', 'install/manual-recovery'],
   compute: [
@@ -18,6 +18,7 @@ export const testsElsewhere: Readonly<Record<string, readonly string[]>> = {
     'kubernetes/cluster-api',
   ],
   disk: ['sim/whole/two-hosts-down', 'e2e/waiting-disk', 'volume/'],
+  docs: ['e2e/panel-manual'],
   fabric: ['network/', 'balancer/', 'e2e/load-balancer'],
   flow: ['e2e/projects'],
   http: ['e2e/bounds', 'e2e/tls'],

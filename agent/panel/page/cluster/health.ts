@@ -3,6 +3,7 @@ import { type Finding, findingsIn } from '../../../../proto/finding.ts';
 import { replicationText } from '../../../../proto/replication-text.ts';
 import type { Health } from '../../../../proto/rest/cluster/upkeep.ts';
 import { cluster } from '../api.ts';
+import { findingSection, manualLink } from '../manual.ts';
 import { count, plural } from '../ui/format.ts';
 import { type Children, html } from '../ui/html.ts';
 import { list } from '../ui/list.ts';
@@ -47,6 +48,9 @@ const target = ({ code, subject: { type, id, name } }: Finding, names: Names): C
   if (type === 'project') return link('Projects', 'projects');
   return type === 'layout' ? link('Data placement', 'layout') : link('Hosts', 'hosts');
 };
+
+const nextStepOf = ({ code, nextStep }: Finding): Children =>
+  html`${nextStep} ${manualLink('Manual', findingSection(code))}`;
 
 const useFindingNames = (findings: readonly string[] = []): Names =>
   useNames(
@@ -95,15 +99,15 @@ export const HealthPage = (): Children => {
           columns: [
             { title: 'Severity', cell: ({ severity }) => severities[severity] },
             { title: 'Finding', value: ({ text }) => withNames(text, names) },
-            { title: 'Next step', cell: ({ nextStep }) => nextStep },
+            { title: 'Next step', cell: nextStepOf },
             { title: 'Go to', cell: (finding) => target(finding, names) },
           ],
           empty: {
             icon: 'check',
             title: 'No findings',
-            text:
-              health.advice?.map(({ text, nextStep }) => `${text}. ${nextStep}`).join(' ') ||
-              'There is nothing to do. A problem appears here with its next step.',
+            text: health.advice?.length
+              ? health.advice.map((each) => html`${each.text}. ${nextStepOf(each)}<br />`)
+              : 'There is nothing to do. A problem appears here with its next step.',
           },
         }),
       ];

@@ -1,6 +1,8 @@
 /** What surrounds every page: the top bar, the sidebar, and the places for dialogs and messages. */
 import { Fragment } from 'preact';
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { manualLink, pageSections } from '../manual.ts';
+import { reach } from '../reach.ts';
 import { currentLocation, href, navigate } from '../router.ts';
 import { hasRole, listOwnProjects, logOut, session, switchProject } from '../session.ts';
 import { useStore } from '../store.ts';
@@ -79,6 +81,8 @@ const preloadPages = async (): Promise<void> => {
 export const Shell = (): Children => {
   const [first, ...segments] = useStore(currentLocation).segments;
   const route = routes.find(({ path }) => path === (first || 'overview'));
+  // The link to the manual leads to the host in use.
+  useStore(reach);
   const [isSidebarOpen, setSidebarOpen] = useState(false);
   const main = useRef<HTMLElement>(null);
   const isFirstPage = useRef(true);
@@ -110,6 +114,7 @@ export const Shell = (): Children => {
       <a class="brand" href=${home.href}><img src="/panel/page/icon.svg" alt="" width="30" height="30" /><span>shoal</span></a>
       <${ProjectSwitch} route=${route} />
       ${!hasRole('member') && !hasRole('operator') && html`<span class="badge neutral">Read only</span>`}
+      ${manualLink(html`${icon('help')}<span>Help</span>`, route && pageSections[route.path])}
       <div class="account">${userMenu()}</div>
     </header>
     <nav class="sidebar ${isSidebarOpen ? 'open' : ''}" aria-label="Pages" onClick=${() => setSidebarOpen(false)}>

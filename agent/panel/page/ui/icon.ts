@@ -38,6 +38,7 @@ const paths = {
   check: 'M5 13l4 4L19 7',
   copy: 'M9 9h11v11H9zM5 15H4V4h11v1',
   lock: 'M5 11h14v10H5zM8 11V7c0-5 8-5 8 0v4',
+  help: `${circle(12, 12, 9)}M9.5 9.5a2.5 2.5 0 1 1 3.5 2.3c-.7.4-1 .9-1 1.7M12 17h.01`,
   warning: 'M12 4l9 16H3zM12 10v4M12 17h.01',
 } as const;
 
