@@ -1,5 +1,4 @@
 /** A project's quotas in each service, behind one interface. */
-import { partBytesHeader } from '../rest/object.ts';
 import { GiB } from '../units.ts';
 import type { Answer, Services } from './port.ts';
 
@@ -142,7 +141,8 @@ export const quotaCalls: { readonly [Api in keyof QuotaNames]: QuotaCalls<QuotaN
     async read({ object }, projectId) {
       const { headers } = await object.send('HEAD /:account', { account: `AUTH_${projectId}` });
       const limit = headers.get('x-account-quota-bytes') ?? headers.get('x-account-meta-quota-bytes') ?? -1;
-      const used = Number(headers.get('x-account-bytes-used')) + Number(headers.get(partBytesHeader));
+      const used =
+        Number(headers.get('x-account-bytes-used')) + Number(headers.get('x-shoal-part-bytes-used'));
       return { object_bytes: { limit: Number(limit), used } };
     },
     set: (api, projectId, { object_bytes = -1 }) => setAccountQuota(api, projectId, object_bytes),
