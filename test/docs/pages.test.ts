@@ -60,7 +60,7 @@ test('docs: every page is linked from another one', (t) => {
   const isLinked = (wanted) => links.some(({ page, target }) => target === wanted && page !== wanted);
   t.deepEqual(
     pages.filter((page) => !isLinked(page)),
-    ['README.md'],
+    [],
   );
 });
 
