@@ -131,6 +131,17 @@ const remove = (turn, doc) => {
   };
 };
 
+/** The fields of a form, and then the file `f`. */
+export const formOf = (fields: object, data: string) => {
+  const parts = Object.entries({ ...fields, 'file"; filename="f': data }).map(
+    ([name, value]) => `--b\r\nContent-Disposition: form-data; name="${name}"\r\n\r\n${value}\r\n`,
+  );
+  return {
+    headers: { 'content-type': 'multipart/form-data; boundary=b' },
+    body: `${parts.join('')}--b--\r\n`,
+  };
+};
+
 /** A browser's form, which carries its own signature. */
 const postForm = (turn, bucket) => {
   const { access, secret } = turn.tenant.caller.key;
@@ -144,21 +155,8 @@ const postForm = (turn, bucket) => {
     AWSAccessKeyId: access,
     policy,
     signature: createHmac('sha1', secret).update(policy).digest('base64'),
-    'file"; filename="x': data,
   };
-  const parts = Object.entries(fields).map(
-    ([name, value]) => `--b\r\nContent-Disposition: form-data; name="${name}"\r\n\r\n${value}\r\n`,
-  );
-  return write(
-    turn,
-    doc,
-    { data, metadata: {} },
-    {
-      by: {},
-      headers: { 'content-type': 'multipart/form-data; boundary=b' },
-      body: `${parts.join('')}--b--\r\n`,
-    },
-  );
+  return write(turn, doc, { data, metadata: {} }, { by: {}, ...formOf(fields, data) });
 };
 
 const s3Actions = {

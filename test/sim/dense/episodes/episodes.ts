@@ -9,6 +9,7 @@ import * as images from './images.ts';
 import * as lan from './lan.ts';
 import { addresses, groupRules, routing, sharing } from './networks.ts';
 import * as s3 from './s3.ts';
+import * as s3Outside from './s3-outside.ts';
 import { type Episode, openScene } from './scene.ts';
 import * as swift from './swift.ts';
 
@@ -17,6 +18,7 @@ const episodes: Record<string, Episode> = {
   s3Policies,
   swiftLists,
   ...s3,
+  ...s3Outside,
   ...swift,
   ...images,
   ...identity,

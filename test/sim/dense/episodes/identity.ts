@@ -241,3 +241,37 @@ export const domains: Episode = async (scene) => {
   await keystone.ok(`DELETE ${domain.$url}`);
   for (const { $url } of Object.values(made)) await keystone.has(`GET ${$url}`, 404);
 };
+
+export const domainManager: Episode = async ({ keystone, turn, me, name, api }) => {
+  const domain = await keystone.make('domains', { name: name() });
+  const { admin, member, reader } = turn.cloud.roleIds;
+  const [manager, viewer] = [
+    await turn.cloud.addCaller(name(), 'manager', 'domain', domain.id),
+    await turn.cloud.addCaller(name(), 'reader', 'domain', domain.id),
+  ];
+  const own = api(identity, manager);
+  for (const caller of [manager, viewer]) await api(identity, caller).has(`GET ${domain.$url}`, 200);
+  const user = await own.make('users', { name: name() }, { domain_id: domain.id });
+  const project = await own.make('projects', { name: name() }, { domain_id: domain.id });
+  const group = await own.make('groups', { name: name() }, { domain_id: domain.id });
+  await api(identity, viewer).refuses(user, { enabled: false });
+  await own.has('GET users', { users: [{ id: user.id }] });
+  await own.has('GET projects', { projects: [{ id: project.id }] });
+  await own.refuses('projects', { name: name() }, { domain_id: 'default' }, { parent_id: me.project });
+  await own.ok(`PUT ${project.$url}/${user.$url}/roles/${member}`);
+  for (const line of [
+    `PUT ${project.$url}/${user.$url}/roles/${admin}`,
+    `PUT projects/${me.project}/${user.$url}/roles/${member}`,
+    `DELETE users/${me.id}`,
+  ])
+    await own.no(line);
+  await own.ok(`PATCH ${user.$url}`, { user: { password: 'x' } });
+  // Whoever takes these over would reach another domain.
+  for (const { $url } of [user, group])
+    await keystone.ok(`PUT projects/${me.project}/${$url}/roles/${reader}`);
+  await own.refuses(user, { password: 'y' });
+  await own.no(`PUT ${group.$url}/${user.$url}`);
+  await keystone.change(domain, { enabled: false });
+  for (const url of [domain.$url, `users/${manager.id}`, `users/${viewer.id}`])
+    await keystone.ok(`DELETE ${url}`);
+};

@@ -5,6 +5,7 @@ import { admin } from '../../whole/site.ts';
 import { accountOf, prefixed, swiftPath } from '../areas/buckets.ts';
 import { anonymous } from '../areas/logins.ts';
 import { digest } from '../areas/object-model.ts';
+import { formOf } from '../areas/objects.ts';
 import { clockOf } from '../routes.ts';
 import type { Episode } from './scene.ts';
 
@@ -139,7 +140,7 @@ export const expiryAndQuotas: Episode = async ({ swift: as, s3, turn, stranger, 
   });
   await counts(1, 1, 5);
 
-  const soon = { 'x-delete-after': '3' };
+  const soon = { 'x-delete-after': '6' };
   await swift.no('PUT one/past', 'x', { 'x-delete-at': '1000' });
   for (const key of ['ends', 'stays', 'replaced']) await swift.ok(`PUT one/${key}`, 'x', soon);
   await swift.ok('COPY one/ends', undefined, { destination: 'one/copy' });
@@ -147,7 +148,7 @@ export const expiryAndQuotas: Episode = async ({ swift: as, s3, turn, stranger, 
   await swift.ok('PUT one/replaced', 'x');
   await swift.ok('POST one/a', undefined, soon);
   await swift.has('GET one/ends', 'x');
-  await turn.cloud.sleep(5 * secondMs);
+  await turn.cloud.sleep(8 * secondMs);
   for (const key of ['a', 'ends', 'copy']) await (turn.flag() ? swift : s3()).no(`GET one/${key}`);
   await swift.has('GET one', lines('replaced', 'stays'));
 };
@@ -184,17 +185,11 @@ export const signedRequests: Episode = async ({ swift: as, turn, me, addUser }) 
 
   const form = ({ key = 'one', until = expires, count = 1, data = 'form' }) => {
     const signature = sign(key, swiftPath(me.project, 'one'), '', 4, count, until);
-    const fields = {
-      max_file_size: 4,
-      max_file_count: count,
-      expires: until,
-      signature,
-      'f"; filename="f': data,
-    };
-    const parts = Object.entries(fields).map(
-      ([name, value]) => `--b\r\nContent-Disposition: form-data; name="${name}"\r\n\r\n${value}\r\n`,
+    const { body, headers } = formOf(
+      { max_file_size: 4, max_file_count: count, expires: until, signature },
+      data,
     );
-    return ['POST one', `${parts.join('')}--b--\r\n`, { 'content-type': 'multipart/form-data; boundary=b' }];
+    return ['POST one', body, headers];
   };
   for (const flaw of [{ key: 'other' }, { until: 1000 }, { count: 0 }, { data: 'large' }])
     await anybody.no(...form(flaw));
@@ -202,4 +197,9 @@ export const signedRequests: Episode = async ({ swift: as, turn, me, addUser }) 
   await swift.has('GET one/f', 'form');
   await swift.ok('POST one', undefined, { 'x-remove-container-meta-temp-url-key': 'x' });
   await anybody.has(`GET one/in/a${below}`, 401);
+
+  const site = prefixed('x-container-meta-web-', { index: 'a', listings: 'true' });
+  await swift.ok('POST one', undefined, { ...site, 'x-container-read': '.r:*' });
+  for (const [path, wanted] of Object.entries({ 'one/in/': 'a', 'one/in': 301, 'one/': 401 }))
+    await anybody.has(`GET ${path}`, wanted);
 };
