@@ -86,12 +86,23 @@ const loseHost = async (turn) => {
   const [local, moving] = [true, false].map((is) =>
     servers.filter((server) => isLocal(cloud, server) === is),
   );
+  // This one waits for an admin to evacuate it.
+  const waiting = turn.flag() && moving.find(({ status }) => status === 'ACTIVE');
+  const path = `${compute}/servers/${waiting?.id}`;
+  if (waiting) await turn.must('POST', `${path}/metadata`, { metadata: { 'shoal:failover': 'false' } });
   const end = harm(cloud, 'power cut', box, turn.random, cloud.site);
   cloud.world.fault('lost host');
   for (const server of servers) losePower(server);
   // Before its guest runs, the new host must already list it. Otherwise it would be lost with that host.
   for (const { ailments } of cloud.site.boxes) ailments.stepDelayMs = 2 * secondMs;
   await Promise.all(moving.map((server) => checkArrival(turn, server.id, box)));
+  if (waiting) {
+    turn.judge(
+      differs('the host of a server that must not fail over', box.name, (await read(path)).server[hostField]),
+    );
+    await turn.must('POST', `${path}/action`, { evacuate: {} });
+    await checkArrival(turn, waiting.id, box);
+  }
   for (const { ailments } of cloud.site.boxes) ailments.stepDelayMs = 0;
   for (const server of moving) {
     moves(server, true);
@@ -100,6 +111,7 @@ const loseHost = async (turn) => {
       differs(`server ${server.id}`, wanted, (await read(`${compute}/servers/${server.id}`)).server),
     );
   }
+  if (waiting) await turn.must('DELETE', `${path}/metadata/shoal:failover`);
   const checkReaders = local.length > 0 && hasTarget(turn) && (await backUpWithout(turn, local[0]));
   end();
   await untilUp(turn);

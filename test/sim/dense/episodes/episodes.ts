@@ -8,9 +8,11 @@ import * as identity from './identity.ts';
 import * as images from './images.ts';
 import * as lan from './lan.ts';
 import { addresses, groupRules, routing, sharing } from './networks.ts';
+import * as points from './points.ts';
 import * as s3 from './s3.ts';
 import * as s3Outside from './s3-outside.ts';
 import { type Episode, openScene } from './scene.ts';
+import * as servers from './servers.ts';
 import * as swift from './swift.ts';
 
 const episodes: Record<string, Episode> = {
@@ -28,6 +30,8 @@ const episodes: Record<string, Episode> = {
   sharing,
   ...lan,
   ...balancers,
+  ...servers,
+  ...points,
 };
 export const episodeNames = Object.keys(episodes);
 
