@@ -60,7 +60,7 @@ const backUpWithout = async (turn, server) => {
 
 const hasTarget = ({ model }) => model.all('target').length > 0;
 const localServers = ({ cloud, model }) =>
-  model.all('server', (server) => server.status === 'ACTIVE' && isLocal(cloud, server));
+  model.all('server', (server) => server.status === 'ACTIVE' && server.image && isLocal(cloud, server));
 
 const listedOn = async ({ read }, host: string) =>
   idsOf((await read(`${cluster}/hosts/${host}/servers`)).servers);
@@ -112,7 +112,8 @@ const loseHost = async (turn) => {
     );
   }
   if (waiting) await turn.must('DELETE', `${path}/metadata/shoal:failover`);
-  const checkReaders = local.length > 0 && hasTarget(turn) && (await backUpWithout(turn, local[0]));
+  const lacking = local.find(({ image }) => image);
+  const checkReaders = lacking && hasTarget(turn) && (await backUpWithout(turn, lacking));
   end();
   await untilUp(turn);
   await turn.observer.settle(turn, 'all');

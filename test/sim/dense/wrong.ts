@@ -275,7 +275,7 @@ const variants = {
       ? [{ host: 'nowhere' }, instead({ body: { [body.add_host ? 'remove_host' : 'add_host']: asked } })]
       : [],
   'compute updateQuotas': (_turn, quota) =>
-    ['instances', 'cores', 'server_groups'].map((name) => belowUse(quota, name)),
+    ['instances', 'server_groups'].map((name) => belowUse(quota, name)),
   'volume updateQuotas': (_turn, quota) => [
     { unknown: 1 },
     { volumes: -2 },

@@ -1,6 +1,6 @@
 /** Restore points. The model keeps what each holds in `$points` of its server or volume. */
 import { hourMs } from '../../../../proto/units.ts';
-import { cluster } from '../../whole/tenants.ts';
+import { cluster, compute } from '../../whole/tenants.ts';
 import { type Area, inApi, on, update } from '../action.ts';
 import { any, differs, idsOf, like } from '../compare.ts';
 import { volumesOf } from '../disks.ts';
@@ -27,6 +27,7 @@ export const pointsAt =
   };
 
 const pointsMax = 4;
+const volumesField = 'os-extended-volumes:volumes_attached';
 const setPoints = (doc, points) => Object.assign(doc, { timeline: { ...doc.timeline, points } });
 
 /** What a copy has of its original, although a rewind leaves it as it is. */
@@ -42,14 +43,16 @@ const labelsOf = (doc) =>
 
 const addPoint = (model, doc, { id, kind, takenAt }) => {
   const { $data, image, hardware, flavor, status, bootable, volume_image_metadata, size } = doc;
-  const volumes = volumesOf(model, doc).map((volume) => ({
-    id: volume.id,
-    name: volume.name,
-    $data: volume.$data,
-    $isRootOf: volume.$isRootOf,
-    $transfers: volume.$transfers,
-    shows: { size: volume.size, bootable: volume.bootable, $tag: volume.$tag, ...labelsOf(volume) },
-  }));
+  const volumes = idsOf(doc[volumesField] ?? [])
+    .map((each) => model.get('volume', each))
+    .map((volume) => ({
+      id: volume.id,
+      name: volume.name,
+      $data: volume.$data,
+      $isRootOf: volume.$isRootOf,
+      $transfers: volume.$transfers,
+      shows: { size: volume.size, bootable: volume.bootable, $tag: volume.$tag, ...labelsOf(volume) },
+    }));
   const facts =
     doc.$kind === 'server'
       ? { image, hardware, key_name: doc.key_name, $scratch: doc.$scratch }
@@ -96,8 +99,10 @@ const copyServer = (turn, server, saved, name, { stopped, newInstance }) =>
   isIn(saved, 'ACTIVE SHUTOFF') && {
     body: { stopped, newInstance },
     may: /Volume type|flavor/i,
-    effect({ id }) {
+    async effect({ id }) {
       const { model } = turn;
+      // In the order of their originals.
+      const copies = (await turn.read(`${compute}/servers/${id}`)).server[volumesField];
       model.add('server', {
         id,
         name,
@@ -115,8 +120,9 @@ const copyServer = (turn, server, saved, name, { stopped, newInstance }) =>
         $data: saved.$data,
         $boots: { above: -1 },
       });
-      for (const { name, $data, $isRootOf, shows } of saved.volumes)
+      for (const [at, { name, $data, $isRootOf, shows }] of saved.volumes.entries())
         model.add('volume', {
+          id: copies[at]?.id,
           ...shows,
           attachments: [like({ server_id: id })],
           name: (given) => given.includes(name ?? ''),
@@ -225,7 +231,7 @@ const actionsOn = (kind: string, noun: string, rewind, copy) => {
             body: { to: (turn.flag() && doc.$points[id].takenAt) || id, ...plan.body, ...(as && { as }) },
             effect(json) {
               if (!as) addPoint(turn.model, doc, { id: json.undoPointId, kind: 'undo' });
-              plan.effect(json);
+              return plan.effect(json);
             },
           }
         );

@@ -136,7 +136,8 @@ export const renamePorts = (model, server, dns_name?: string) => {
 
 /** A volume that a new server gets: its mapping, and either the existing one or what a new one shows. */
 const drawVolume = (turn, source_type: string, isRoot: boolean, image?) => {
-  const fits = (doc) => !isRoot || contentOf(doc).$facts.bootable === 'true';
+  const fits = (doc) =>
+    !isRoot || (contentOf(doc).$facts.bootable === 'true' && doc.metadata.readonly !== 'True');
   const source = source_type === 'image' ? image : source_type !== 'blank' && turn.pick(source_type, fits);
   const size = source.size && source !== image ? source.size : 1 + turn.random.int(2);
   const shows = {
@@ -159,6 +160,8 @@ const drawVolume = (turn, source_type: string, isRoot: boolean, image?) => {
     effect(made) {
       const attached = {
         ...attachedTo(made, mapping.delete_on_termination, mapping.tag),
+        // Both may be new, and alike but for this.
+        attachments: [({ server_id, $device }) => server_id === made.id && $device.endsWith('a') === isRoot],
         $isRootOf: isRoot && made.id,
       };
       return shows
@@ -201,9 +204,12 @@ export const create = (turn) => {
     turn.flag(),
     turn.flag() ? turn.name() : undefined,
   ];
+  // Each has a place on two hosts.
+  const resizing = model.all('server', ({ $group, $before }) => $before && $group === peers.id);
   const perHost = peers?.rules?.max_server_per_host ?? 1;
   const isFull =
-    peers?.policy === 'anti-affinity' && peers.members.length >= perHost * turn.cloud.site.boxes.length;
+    peers?.policy === 'anti-affinity' &&
+    peers.members.length + resizing.length >= perHost * turn.cloud.site.boxes.length;
   const fields = {
     ...labels.fields,
     name,

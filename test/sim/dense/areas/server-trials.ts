@@ -44,9 +44,9 @@ export const tryPlacement = async (turn, server): Promise<void> => {
   ];
   const failed = { status: 'ERROR', [hostField]: null };
   if (group?.policy === 'anti-affinity') {
-    const placed = model.where('server', '$group', group.id).filter((each) => each[hostField]);
+    const placed = model.where('server', '$group', group.id);
     const room = hostCount * (group.rules.max_server_per_host ?? 1) - placed.length;
-    if (room > 2 || placed.some(({ $before }) => $before)) return;
+    if (room > 2 || placed.some((each) => each.$before || !each[hostField])) return;
     const wanted = [...Array.from({ length: room }, () => ({ status: 'ACTIVE' })), failed];
     return expect(turn, { min_count: room + 1 }, { group: group.id }, wanted);
   }

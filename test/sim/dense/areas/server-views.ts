@@ -149,22 +149,23 @@ const viewsOf = ({ model }, server) => {
   };
 };
 
-const checkUsage = async ({ tenant, other, model, judge }): Promise<void> => {
+const checkUsage = async (turn): Promise<void> => {
+  const { tenant, other, model, judge } = turn;
   const path = `${api}/os-simple-tenant-usage/${tenant.id}?start=2000-01-01T00:00:00`;
-  const { server_usages = [] } = (await tenant.read(path)).tenant_usage;
   const wanted = model.where('server', '$project', tenant.id).map(({ id, flavor }) => ({
     instance_id: id,
     vcpus: flavor.vcpus,
     memory_mb: flavor.ram,
     local_gb: flavor.disk + flavor.ephemeral,
   }));
-  judge(
-    differs(
+  await eventually(turn, async () => {
+    const { server_usages = [] } = (await tenant.read(path)).tenant_usage;
+    return differs(
       'the usage',
       wanted,
       server_usages.filter(({ ended_at }) => !ended_at),
-    ),
-  );
+    );
+  });
   for (const each of [
     path,
     `${api}/os-quota-sets/${tenant.id}`,

@@ -203,7 +203,8 @@ const types = {
       fields: { ...labels(turn), is_public: turn.random.chance(0.6), extra_specs: newEntries(turn) },
     }),
     change(turn, type) {
-      const fields = turn.some({ ...labels(turn), is_public: turn.flag() });
+      const isDefault = turn.model.where('defaultType', 'volume_type_id', type.id).length > 0;
+      const fields = turn.some({ ...labels(turn), is_public: turn.flag() || isDefault });
       // A public type does not show who had access to it.
       return { fields, shows: { access: 'is_public' in fields ? any : type.access } };
     },
