@@ -3,7 +3,7 @@ import { GiB, MiB } from '../../../../proto/units.ts';
 import { powerOn } from '../../../fake/hypervisor.ts';
 import { any, differs } from '../compare.ts';
 import { diskAt, ownDisksOf, volumesOf } from '../disks.ts';
-import { hostField, portsOf } from './server-states.ts';
+import { attribute, hostField, portsOf } from './server-states.ts';
 
 const isOff = (power) => [undefined, 'stopped', 'off'].includes(power);
 const powers = {
@@ -113,7 +113,11 @@ export function* machinesMatch(model, { cloud }) {
     for (const port of status === 'ACTIVE' ? portsOf(model, server) : [])
       yield differs(
         `the binding of port ${port.id}`,
-        { 'binding:host_id': server[hostField], ...(port.admin_state_up && { status: 'ACTIVE' }) },
+        {
+          'binding:host_id': server[hostField],
+          dns_name: server[attribute('hostname')],
+          ...(port.admin_state_up && { status: 'ACTIVE' }),
+        },
         port,
       );
   }

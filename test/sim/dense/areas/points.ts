@@ -34,10 +34,7 @@ const setPoints = (doc, points) => Object.assign(doc, { timeline: { ...doc.timel
 const labelsOf = (doc) =>
   doc.$kind === 'server'
     ? Object.fromEntries(
-        ['metadata', 'description', 'tags', 'OS-DCF:diskConfig', attribute('user_data')].map((field) => [
-          field,
-          doc[field],
-        ]),
+        ['metadata', 'description', 'tags', 'OS-DCF:diskConfig'].map((field) => [field, doc[field]]),
       )
     : { description: doc.description, metadata: { ...doc.metadata, readonly: any } };
 
@@ -108,7 +105,9 @@ const copyServer = (turn, server, saved, name, { stopped, newInstance }) =>
         name,
         ...saved.facts,
         ...saved.labels,
-        ...(newInstance ? { [attribute('user_data')]: null } : { $uuid: server.$uuid ?? server.id }),
+        // A point holds no secrets.
+        [attribute('user_data')]: null,
+        $uuid: newInstance ? id : (server.$uuid ?? server.id),
         hardware: { ...saved.facts.hardware, boot_order: any },
         status: stopped
           ? 'SHUTOFF'
@@ -133,7 +132,14 @@ const copyServer = (turn, server, saved, name, { stopped, newInstance }) =>
       model.open.add('port');
     },
     async after({ id }) {
-      for (const port of portsOf(turn.model, { id })) port.$goesWithServer = true;
+      for (const port of portsOf(turn.model, { id })) {
+        port.$goesWithServer = true;
+        const isLike = ({ network_id, port_security_enabled, security_groups }) =>
+          !differs('', { network_id, ...(port_security_enabled && { security_groups }) }, port);
+        turn.judge(
+          !portsOf(turn.model, server).some(isLike) && `port ${port.id} is like none of the original's`,
+        );
+      }
       await checkGuest(turn, turn.model.get('server', id));
     },
   };

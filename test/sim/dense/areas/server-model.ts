@@ -129,11 +129,6 @@ export const drawLabels = (turn, more = {}) => {
 
 export const newScript = (turn): string => btoa(`#!/bin/sh\necho ${turn.name()}\n`);
 
-/** Its host name is also its ports' name in the DNS. */
-export const renamePorts = (model, server, dns_name?: string) => {
-  for (const port of dns_name ? portsOf(model, server) : []) Object.assign(port, { dns_name });
-};
-
 /** A volume that a new server gets: its mapping, and either the existing one or what a new one shows. */
 const drawVolume = (turn, source_type: string, isRoot: boolean, image?) => {
   const fits = (doc) =>

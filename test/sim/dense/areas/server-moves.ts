@@ -7,7 +7,7 @@ import { blank, checkImage, rootVolumeOf } from '../disks.ts';
 import { isBootable } from './images.ts';
 import { isLocal } from './machines.ts';
 import { isUnlimited } from './restores.ts';
-import { drawLabels, newScript, renamePorts } from './server-model.ts';
+import { drawLabels, newScript } from './server-model.ts';
 import { act, boots, bootsIfOn, flavorOf, hostField, mayBoot, moves, settled } from './server-states.ts';
 import { tryVolumeImage } from './server-trials.ts';
 import { checkDrive, checkGuest, checkViews, postPassword, withHistory } from './server-views.ts';
@@ -55,7 +55,6 @@ const rebuild = async (turn, server) => {
         $file: '',
         ...(!preserve_ephemeral && { $scratch: blank }),
       });
-      renamePorts(turn.model, server, fields.hostname);
       if (root) Object.assign(root, fromImage(image));
       else Object.assign(server, { $data: image.$data, image: like({ id: image.id }) });
     },

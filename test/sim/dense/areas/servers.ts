@@ -26,7 +26,6 @@ import {
   drawLabels,
   dropServer,
   plug,
-  renamePorts,
   server,
   unplug,
 } from './server-model.ts';
@@ -221,7 +220,7 @@ const recordActions = {
   createServer: { ...creation('server', 'server', create), weight: 2 },
   updateServer: on('server', (turn, doc) => {
     const { fields, shows } = drawLabels(turn);
-    const effect = () => renamePorts(turn.model, Object.assign(doc, shows), fields.hostname);
+    const effect = () => Object.assign(doc, shows);
     return { body: { server: fields }, effect };
   }),
   deleteServer: {
