@@ -27,6 +27,7 @@ import { checkProperties } from '../record/priority.ts';
 import { bootKey } from '../record/records.ts';
 import type { Server } from '../record/server.ts';
 import { guestToReplace } from '../rewind/replaced-guest.ts';
+import { bindingOf } from '../server/server-ports.ts';
 import {
   checkImageFits,
   checkMemoryFits,
@@ -187,6 +188,8 @@ const rebuild: Act<Rebuild> = async (context, request, asked, version) => {
       ...(!isVolumeBacked && { replaced: guestToReplace(server, boot, changes.rebuiltAtMs) }),
     });
   });
+  if (asked.hostname !== undefined && server.macAddress === null)
+    await context.network.ports.rebind(await bindingOf(context.fleet, await serverIn(context, request)));
   const view = await viewOfServer(context, request, version, viewUpdatedServer);
   const { userData = null } = (await boots.get(server.id, bootKey)) ?? {};
   const extras = {

@@ -246,4 +246,7 @@ test('interfaces keep the tags and addresses of their requests, and follow the h
   await until('the port is released', async () => (await serverPorts(host)).length === 2);
   await user().ok('PUT', `/servers/${id}`, { server: { hostname: 'web' } });
   t.like(await serverPorts(host), [{ dns_name: 'web', device_owner: 'compute:nova' }]);
+  const { imageRef } = serverBody(cloud).server;
+  await user().ok('POST', `/servers/${id}/action`, { rebuild: { imageRef, hostname: 'rebuilt' } });
+  t.like(await serverPorts(host), [{ dns_name: 'rebuilt' }]);
 });
