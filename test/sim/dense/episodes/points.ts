@@ -5,6 +5,7 @@ import { cluster, compute } from '../../whole/tenants.ts';
 import { noteBackup } from '../areas/backups.ts';
 import { differs } from '../compare.ts';
 import { untilEnded } from '../copies.ts';
+import { eventually } from '../observer.ts';
 import type { Episode } from './scene.ts';
 import { openWorkshop } from './workshop.ts';
 
@@ -32,7 +33,11 @@ export const keptPoints: Episode = async (scene) => {
   // A volume that has left the server since, or has come, stays as it is.
   await nova.ok(`DELETE ${path}/os-volume_attachments/${disk.id}`);
   await until('volume', disk.id, { status: 'available' });
-  await shoal.ok(`POST ${path}/rewind`, { to });
+  // The server's record follows a moment later.
+  await eventually(turn, async () => {
+    const { status, told } = await shoal.call(`POST ${path}/rewind`, { to });
+    return status !== 202 && told;
+  });
   await visit(
     await until('server', server.id, { status: 'ACTIVE' }, rootData),
     await until('volume', later.id, {}, later.$data),
