@@ -6,7 +6,7 @@
  * after one of those voters has failed. Nor does one that stands alone with a key that has changed.
  */
 import { Type } from 'typebox';
-import { ShoalError } from '../../proto/error.ts';
+import { hasCode, ShoalError } from '../../proto/error.ts';
 import { type CheckResult, hostFinding } from '../../proto/finding.ts';
 import type { HostId } from '../../proto/ids.ts';
 import type { ClusterFacts } from '../../proto/message/peer.ts';
@@ -60,10 +60,10 @@ export const openKeyCheck = (parts: KeyCheckParts, directory: string): KeyCheck 
 
   /** Too few hosts may be up for a vote, so this one keeps the id that another last shared. */
   const checkUnchanged = async (isShared: boolean): Promise<void> => {
-    const confirmed = await files
-      .read(confirmation)
-      .then((bytes) => bytes && decodeCheckedJson(bytes))
-      .catch(reportUnexpected(runtime, 'read the confirmed key'));
+    const stored = await files.read(confirmation);
+    const confirmed = await Promise.try(() => stored && decodeCheckedJson(stored)).catch(
+      reportUnexpected(runtime, 'read the confirmed key'),
+    );
     if (confirmed === own) return;
     if (isShared)
       await files
@@ -90,9 +90,7 @@ export const openKeyCheck = (parts: KeyCheckParts, directory: string): KeyCheck 
       refuse(`its key is not that of ${nameList(differing.map(parts.nameOf))}. Copy it from another host`);
     }
     await checkUnchanged(isShared);
-    const outvoted = await files
-      .read(verdict)
-      .catch(reportUnexpected(runtime, 'read whether the key is outvoted'));
+    const outvoted = await files.read(verdict);
     if (!outvoted) return;
     if (!isShared && Buffer.from(outvoted).toString() === own)
       refuse(`two hosts had another key. Copy it from one, or delete ${verdict} if this key is right`);
@@ -102,7 +100,10 @@ export const openKeyCheck = (parts: KeyCheckParts, directory: string): KeyCheck 
   return {
     check,
     start(mustStop) {
-      const reconcile = (signal: AbortSignal): Promise<void> => check(signal).catch(mustStop);
+      const reconcile = (signal: AbortSignal): Promise<void> =>
+        check(signal).catch((error: unknown) =>
+          hasCode(error, 'DAMAGED') ? mustStop() : Promise.reject(error),
+        );
       const settings = { name: 'key check', periodMs, firstAfterMs: periodMs };
       comparing = startReconciler({ runtime, reconcile }, settings);
     },

@@ -90,11 +90,11 @@ export const openWatermarks = async (
   let bornAtMs = 0;
 
   const read = async (): Promise<[HostId, Watermark][]> => {
+    const stored = await files.read(path);
     try {
-      const stored = await files.read(path);
       return stored ? (Object.entries(checkBook(decodeCheckedJson(stored))) as never) : [];
     } catch (error) {
-      log.warn('ignoring watermarks.json, which cannot be read', { path, error });
+      log.warn('ignoring watermarks.json, which is damaged', { path, error });
       return [];
     }
   };

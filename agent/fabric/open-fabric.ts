@@ -46,8 +46,14 @@ export const openFabric = async (
   const { runtime, source, members } = parts;
   const { self } = members;
   const kernel = system.openKernel(settings.directory);
-  const { state, save, distrust, isLost } = await openState(runtime.log, settings.directory, system.files);
-  if (!(await kernel.isBuilt())) forgetBalancers(state, self);
+  const isBuilt = await kernel.isBuilt();
+  const { state, save, distrust, isLost } = await openState(
+    runtime.log,
+    settings.directory,
+    system.files,
+    isBuilt,
+  );
+  if (!isBuilt) forgetBalancers(state, self);
   const encryption = openHostEncryption(state, members, settings);
   const follower = openFollower(
     { source, state, updated: () => replan(), needsHosts: encryption.isOn },

@@ -4,7 +4,7 @@
  */
 
 import { join } from 'node:path';
-import { hasCode } from '../../proto/error.ts';
+import { hasCode, ShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
 import { decodeCheckedJson, encodeCheckedJson } from '../base/checked-json.ts';
 import { type Files, systemFiles } from '../base/files.ts';
@@ -70,11 +70,27 @@ export const hasState = (directory: string, files: Pick<Files, 'read'> = systemF
     () => true,
   );
 
-/** `save` writes only after a change or over a damaged file, and must not be called twice at once. */
+const kindOf = (value: unknown): string => Object.prototype.toString.call(value);
+
+/** Earlier releases wrote fewer fields. Throws DAMAGED. */
+const decodeState = (bytes: Uint8Array): FabricState => {
+  const [stored, empty] = [decodeCheckedJson(bytes), emptyState()];
+  const state = { ...empty, ...(stored as Partial<FabricState>) };
+  const fields = Object.keys(empty) as (keyof FabricState)[];
+  if (kindOf(stored) === kindOf(empty) && fields.every((name) => kindOf(state[name]) === kindOf(empty[name])))
+    return state;
+  throw new ShoalError('DAMAGED', 'it is not the state of a network');
+};
+
+/**
+ * Throws if the file cannot be read. A damaged one is replaced only if nothing `isBuilt`: an empty state would unplug
+ * every guest that runs. `save` writes only after a change or over a damaged file, and must not be called twice at once.
+ */
 export const openState = async (
   log: Log,
   directory: string,
   files: Pick<Files, 'read' | 'write'> = systemFiles,
+  isBuilt = true,
 ): Promise<{
   readonly state: FabricState;
   save(): Promise<void>;
@@ -83,17 +99,19 @@ export const openState = async (
 }> => {
   const file = fileIn(directory);
   let state = emptyState();
-  let [isDamaged, isStored] = [false, false];
+  const stored = await files.read(file);
+  let [isDamaged, isStored] = [false, stored !== undefined];
   try {
-    const stored = await files.read(file);
-    isStored = stored !== undefined;
-    if (stored) state = { ...state, ...(decodeCheckedJson(stored) as Partial<FabricState>) };
+    if (stored) state = decodeState(stored);
   } catch (error) {
-    isDamaged = hasCode(error, 'DAMAGED');
-    log.warn('cannot read the network state; hard-reboot the servers of this host to plug them again', {
-      file,
-      error,
-    });
+    if (!hasCode(error, 'DAMAGED')) throw error;
+    if (isBuilt)
+      throw new ShoalError(
+        'DAMAGED',
+        `Cannot use ${file}: ${error.message}. Run "shoal halt", which stops this host's guests, or reboot the host`,
+      );
+    isDamaged = true;
+    log.warn('replacing the damaged network state', { file, error });
   }
   let saved = isDamaged ? undefined : encodeCheckedJson(state);
   return {

@@ -64,15 +64,15 @@ export const checkLogCopies = checker('copies of journal logs', LogCopies);
 
 /** Their signatures show damage. A log whose name is lost comes back from the hosts that have a copy. */
 export const readLogNames = async (log: Log, path: string, clusterId: ClusterId): Promise<LogName[]> => {
+  const stored = await readFileIfExists(path);
   try {
-    const stored = await readFileIfExists(path);
     const names = stored ? checkLogNames(JSON.parse(Buffer.from(stored).toString())) : [];
     const signed = names.filter((name) => isLogName(clusterId, name));
     if (signed.length < names.length)
       log.error('ignoring damaged names in the list of journal logs', { path });
     return signed;
   } catch (thrown) {
-    log.error('ignoring the unreadable list of journal logs', { path, error: thrown });
+    log.error('ignoring the damaged list of journal logs', { path, error: thrown });
     return [];
   }
 };

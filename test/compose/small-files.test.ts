@@ -1,11 +1,16 @@
 /** A flipped bit in a file of the data directory is refused, or the file is dropped. It is never believed. */
-import { readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import test from 'ava';
 import { withChecksum } from '../../agent/base/checked-json.ts';
+import { systemFiles } from '../../agent/base/files.ts';
+import { openLedgerReplica } from '../../agent/cluster/alerts/replica.ts';
 import { openSettingsReplica, writeFirstSettings } from '../../agent/cluster/settings/replica.ts';
 import { planConfig, readConfig, writeConfig } from '../../agent/compose/host-config.ts';
+import { openKeyCheck } from '../../agent/compose/key-check.ts';
+import { openWatermarks } from '../../agent/compose/watermark.ts';
+import { openOfferFile } from '../../agent/compute/device/offer-file.ts';
 import { openState } from '../../agent/fabric/state.ts';
 import { openCertificates } from '../../agent/http/tls/certificates.ts';
 import {
@@ -21,6 +26,7 @@ import { openAddressBook } from '../../agent/peer/address-book.ts';
 import { createCluster, readClusterFile } from '../../agent/peer/cluster-file.ts';
 import { openHostKey } from '../../agent/peer/host-key.ts';
 import { readRoster } from '../../agent/peer/roster/roster-file.ts';
+import { memoryKeyValue } from '../../agent/store/memory-key-value.ts';
 import { flips } from '../base/flips.ts';
 import { loopbackCertificate, loopbackSubject } from '../http/loopback-certificate.ts';
 import { recordingRuntime, tempDirectory } from '../peer/cluster.ts';
@@ -121,15 +127,60 @@ test("small files: config.json is the operator's, so a flipped bit is refused by
   }
 });
 
-test('network.json: an empty state replaces a damaged file, but not one that could not be read', async (t) => {
-  const writesAfter = async (read) => {
+test('network.json: an empty state replaces only a damaged file, and only while no port is plugged', async (t) => {
+  const writesAfter = async (read, isBuilt = false) => {
     let writes = 0;
-    const { save } = await openState(log, '/data', { read, write: async () => void writes++ });
+    const { save } = await openState(log, '/data', { read, write: async () => void writes++ }, isBuilt);
     await save();
     await save();
     return writes;
   };
-  t.is(await writesAfter(async () => Buffer.from('{"plugs":')), 1);
-  t.is(await writesAfter(() => Promise.reject(new Error('EMFILE'))), 0);
+  for (const text of ['{"plugs":', '', 'null', '[]', '{"plugs":null}', '{"hosts":{}}']) {
+    const read = async () => Buffer.from(text);
+    t.is(await writesAfter(read), 1, text);
+    await t.throwsAsync(writesAfter(read, true), {
+      code: 'DAMAGED',
+      message: /network\.json: it .*shoal halt/,
+    });
+  }
+  t.is(await writesAfter(async () => Buffer.from('{"plugs":{}}'), true), 0);
   t.is(await writesAfter(async () => undefined), 0);
+});
+
+const readers = {
+  ...Object.fromEntries(
+    Object.entries(files).filter(([name]) => !['addresses.json', 'acme.pem'].includes(name)),
+  ),
+  'devices.json': async (directory) => async () => openOfferFile(runtime, systemFiles, directory),
+  'alerts.json': async (directory) => () => openLedgerReplica({ runtime }, directory),
+  'watermarks.json': async (directory) => () =>
+    openWatermarks({ runtime, machine: { files: systemFiles }, store: memoryKeyValue() }, { directory }),
+  ...Object.fromEntries(
+    ['key-confirmed', 'key-outvoted'].map((name) => [
+      name,
+      async (directory) => {
+        const { cluster } = await found(directory);
+        const parts = { runtime, cluster, files: systemFiles, rpc: { handle() {} }, witnesses: () => [] };
+        return () => openKeyCheck(parts, directory).check(AbortSignal.any([]));
+      },
+    ]),
+  ),
+};
+
+for (const [name, write] of Object.entries(readers))
+  test(`small files: an error in reading ${name} is not taken for a file that is missing`, async (t) => {
+    const directory = await tempDirectory(t);
+    const read = await write(directory);
+    rmSync(join(directory, name), { force: true });
+    mkdirSync(join(directory, name));
+    await t.throwsAsync(read, { message: /EISDIR|Cannot read roster/ });
+  });
+
+test('devices.json: a damaged file is a problem until devices are offered again', async (t) => {
+  const directory = await tempDirectory(t);
+  writeFileSync(join(directory, 'devices.json'), '{');
+  const offers = openOfferFile(runtime, systemFiles, directory);
+  t.regex(offers.problem(), /devices\.json is damaged/);
+  await offers.save([]);
+  t.is(offers.problem(), undefined);
 });

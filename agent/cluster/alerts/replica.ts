@@ -54,13 +54,13 @@ export const openLedgerReplica = async (
 ): Promise<LedgerReplica> => {
   const { runtime, rpc, members } = parts;
   const file = join(directory, 'alerts.json');
-  let held = await files
-    .read(file)
-    .then((bytes) => (bytes ? checkLedger(decodeCheckedJson(bytes)) : emptyLedger))
-    .catch((error: unknown) => {
+  const stored = await files.read(file);
+  let held = await Promise.try(() => (stored ? checkLedger(decodeCheckedJson(stored)) : emptyLedger)).catch(
+    (error: unknown) => {
       runtime.log.warn('Cannot read the alert ledger, copying it from the other hosts', { file, error });
       return emptyLedger;
-    });
+    },
+  );
   let digest = digestOf(held);
 
   const save = coalesce((path: string) =>

@@ -17,6 +17,8 @@ export const checkBridges = async ({ log }: Runtime, directory: string): Promise
           : ok('bridge', `Nothing drops servers' packets on their way to ${crossing.physicalNetwork}`),
       ({ message }: Error) => warn('bridge', `Cannot try ${crossing.bridge}: ${message.split('\n')[0]}`),
     );
-  const { state } = await openState(log, directory);
-  return Promise.all((state.crossings ?? []).map(check));
+  return openState(log, directory).then(
+    ({ state }) => Promise.all((state.crossings ?? []).map(check)),
+    ({ message }: Error) => [fail('bridge', message)],
+  );
 };

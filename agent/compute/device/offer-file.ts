@@ -22,24 +22,29 @@ export type OfferFiles = Pick<Files, 'exists' | 'readSync' | 'write'>;
 
 export interface OfferFile {
   list(): readonly PassedDevice[];
+  /** Until the next `save`, if the file is damaged. */
+  problem(): string | undefined;
   save(offers: readonly PassedDevice[]): Promise<void>;
 }
 
-/** With a damaged file the host offers nothing, and health names the devices that its servers then lack. */
+/** Throws if the file cannot be read. With a damaged one the host offers nothing, and health says so. */
 export const openOfferFile = ({ log }: Runtime, files: OfferFiles, directory: string): OfferFile => {
   const path = join(directory, 'devices.json');
   let known: readonly PassedDevice[] = [];
+  let problem: string | undefined;
+  const stored = files.exists(path) && files.readSync(path, MiB);
   try {
-    if (files.exists(path))
-      known = parseMessage(path, Stored, decodeCheckedJson(files.readSync(path, MiB))).offers;
+    if (stored) known = parseMessage(path, Stored, decodeCheckedJson(stored)).offers;
   } catch (error) {
+    problem = `${path} is damaged. Offer the devices again, or delete it and restart the agent`;
     log.error('cannot read the offered devices', { path, error });
   }
   return {
     list: () => known,
+    problem: () => problem,
     async save(offers) {
       await files.write(path, encodeCheckedJson({ format: 1, offers }), { mode: 0o600 });
-      known = offers;
+      [known, problem] = [offers, undefined];
     },
   };
 };

@@ -149,7 +149,7 @@ export const openOwnDevices = (
         );
         return name ? `Server ${id} needs a device ${name} to start, which the host does not offer` : [];
       });
-      const texts = [...unusable, ...lacking];
+      const texts = [offers.problem() ?? [], unusable, lacking].flat();
       return texts.length > 0 ? [hostFinding('DEVICE_UNUSABLE', texts.join('. '))] : [];
     },
     stop: async () => checker?.stop(),

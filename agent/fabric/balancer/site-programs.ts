@@ -2,6 +2,7 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { minuteMs, secondMs } from '../../../proto/units.ts';
+import { unlessAbsent } from '../../base/absent.ts';
 import { writeFileAtomic } from '../../base/atomic-file.ts';
 import { groupBytesOf } from '../../base/cgroup.ts';
 import { serial } from '../../base/serial.ts';
@@ -61,7 +62,7 @@ const readState = (file: string): Promise<SavedState | undefined> =>
   readFile(file, 'utf8')
     .then((text): SavedState => JSON.parse(text))
     .then((state) => (state.version === 1 ? state : undefined))
-    .catch(() => undefined);
+    .catch((error: unknown) => (error instanceof SyntaxError ? undefined : unlessAbsent(error)));
 
 export const startSitePrograms = async ({
   runtime,

@@ -62,14 +62,11 @@ export const readCertificate = async (
   directory: string,
   files: Files = systemFiles,
 ): Promise<ClusterCertificate | undefined> => {
-  const textOf = async (path: string): Promise<string> =>
-    Buffer.from((await files.read(path)) ?? []).toString();
+  const [bytes, ca] = [await files.read(fileOf(directory)), await files.read(caFileOf(directory))];
   try {
-    const stored = decodeCheckedJson(
-      (await files.read(fileOf(directory))) ?? new Uint8Array(),
-    ) as ClusterCertificate;
+    const stored = decodeCheckedJson(bytes ?? new Uint8Array()) as ClusterCertificate;
     createSecureContext({ cert: String(stored.cert), key: String(stored.key) });
-    return stored.ca === (await textOf(caFileOf(directory))) ? stored : undefined;
+    return stored.ca === Buffer.from(ca ?? []).toString() ? stored : undefined;
   } catch {
     return undefined;
   }

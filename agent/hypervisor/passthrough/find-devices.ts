@@ -1,6 +1,7 @@
 /** Reads the host's PCI and USB devices from sysfs. Bridges and hubs stay with the host, and are left out. */
 import { access, constants, readdir, readFile, readlink } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
+import { unlessAbsent } from '../../base/absent.ts';
 import type { FoundDevice } from './device.ts';
 import { linkTargets, readHostUses } from './host-use.ts';
 import { type Attributes, attributesOf } from './sysfs.ts';
@@ -29,9 +30,10 @@ const processorClasses = /^0x(1080|1300)/;
 type Readings = ReadonlyMap<string, Attributes>;
 
 export const linkName = (folder: string, name: string): Promise<string | null> =>
-  readlink(join(folder, name)).then(basename, () => null);
+  readlink(join(folder, name)).then(basename, (error: unknown) => unlessAbsent(error) ?? null);
 
-const namesIn = (folder: string): Promise<string[]> => readdir(folder).catch(() => []);
+const namesIn = async (folder: string): Promise<string[]> =>
+  (await readdir(folder).catch(unlessAbsent)) ?? [];
 
 /** `pci.ids` has a line for each vendor and class, followed by indented ones for its products or subclasses. */
 const lookUp = (ids: string, key: string, subKey: string): string[] => {

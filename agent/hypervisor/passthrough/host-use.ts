@@ -2,6 +2,7 @@
 import { constants, open, readdir, realpath } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { hasCode } from '../../../proto/error.ts';
+import { unlessAbsent } from '../../base/absent.ts';
 import { deadline } from '../../base/deadline.ts';
 import { orAbort } from '../../base/or-abort.ts';
 import { keyedSerial } from '../../base/serial.ts';
@@ -12,8 +13,11 @@ const probes = keyedSerial('the probe of disk', 64);
 
 /** Where the links in a folder of sysfs lead. */
 export const linkTargets = async (folder: string): Promise<string[]> => {
-  const names = await readdir(folder).catch(() => []);
-  return (await Promise.all(names.sort().map((name) => realpath(join(folder, name)).catch(() => [])))).flat();
+  const names = (await readdir(folder).catch(unlessAbsent)) ?? [];
+  const targets = await Promise.all(
+    names.sort().map((name) => realpath(join(folder, name)).catch(unlessAbsent)),
+  );
+  return targets.filter((path) => path !== undefined);
 };
 
 /** A drive without a medium, or one that is just being plugged in or out. */

@@ -135,7 +135,12 @@ test('a new offer is stored only after its reset has worked, and an existing one
 test('an offered device counts while it is there or held, and goes back to the host when withdrawn', async (t) => {
   const parts = await openMachineParts();
   const found = [...fakeGpu(1), ...fakeGpu(2)];
-  const offers = { saved: [], list: () => offers.saved, save: (saved) => Object.assign(offers, { saved }) };
+  const offers = {
+    saved: [],
+    list: () => offers.saved,
+    problem() {},
+    save: (saved) => Object.assign(offers, { saved }),
+  };
   const buses = { ...fakeBuses(found), giveBack: ({ address }) => parts.calls.push(address) };
   const open = (host) => openOwnDevices({ ...parts, buses, offers }, host);
   t.regex(
