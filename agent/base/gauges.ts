@@ -1,11 +1,15 @@
 /** The size and the load of this machine. The simulator brings its own. */
+import { readFileSync } from 'node:fs';
 import { availableParallelism, cpus, loadavg, release, totalmem, uptime } from 'node:os';
 import { secondMs } from '../../proto/units.ts';
+import { ifPresent } from './absent.ts';
 
 export interface Gauges {
   cpuCount(): number;
   cpuModel(): string;
   kernel(): string;
+  /** The firmware's UUID, which a copy of the disk does not bring along. Only root can read it, and some boards have none. */
+  hardwareId(): string | undefined;
   memoryBytes(): number;
   /** Over 1, 5 and 15 minutes. */
   loadAverages(): readonly number[];
@@ -16,6 +20,10 @@ export const systemGauges: Gauges = {
   cpuCount: availableParallelism,
   cpuModel: () => cpus()[0]?.model.trim() ?? 'unknown',
   kernel: release,
+  hardwareId: () =>
+    process.getuid?.() === 0
+      ? ifPresent(() => readFileSync('/sys/class/dmi/id/product_uuid', 'utf8').trim())
+      : undefined,
   memoryBytes: totalmem,
   loadAverages: loadavg,
   uptimeMs: () => uptime() * secondMs,

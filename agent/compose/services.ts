@@ -234,6 +234,7 @@ export const openServices = async (core: Core): Promise<Services> => {
     },
     {
       directory,
+      address: config.address,
       load: () => liveConfig,
       customSizes: () => liveConfig.customSizes,
       cpuModel: () => liveConfig.cpuModel,

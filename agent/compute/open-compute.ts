@@ -15,7 +15,7 @@ import type { Images } from '../image/port.ts';
 import type { Journal } from '../journal/port.ts';
 import type { Formats } from '../membership/formats.ts';
 import type { Members } from '../membership/port.ts';
-import type { SelfCheck } from '../membership/self-check.ts';
+import type { SelfCheck, Sickness } from '../membership/self-check.ts';
 import type { Network } from '../network/port.ts';
 import type { UserFirewall } from '../network/user-firewall.ts';
 import type { Bulk, Rpc } from '../peer/port.ts';
@@ -128,6 +128,8 @@ export interface ComputeParts {
 export interface ComputeSettings extends CpuSettings, RoomSettings, RegistrySettings {
   /** Machines and image files are kept in it. */
   readonly directory: string;
+  /** This host's own. */
+  readonly address?: string;
   /** Of key pairs that are made here. Default ed25519. */
   readonly keyAlgorithm?: KeyAlgorithm;
   /** Fixed instead of measured. */
@@ -149,7 +151,7 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
     hosts: openHostCalls(rpc),
   };
   const { hypervisor, problems, broken } = await system.openDrivers(parts, settings);
-  if (broken) parts.selfCheck?.lacks('hypervisor', broken.why, broken.attempt);
+  for (const { name, why, attempt } of broken) parts.selfCheck?.lacks('hypervisor', why, attempt, name);
   const cpus = openCpus(base, hypervisor, settings);
   const shared = {
     ...base,
@@ -182,8 +184,9 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
   const { prepare: prepareRewind, ...rewinds } = openServerRewinds({ ...shared, launcher });
   const promises = openPromises({ clock: runtime.clock, members });
   const imageFiles = system.openImageFiles(parts, { directory: join(directory, 'images') });
+  const holder = [settings.address, system.gauges.hardwareId()].filter(Boolean).join(' with the UUID ');
   const host = openHost(
-    { ...shared, claims, capacity, promises, devices, prepareRewind, imageFiles },
+    { ...shared, holder, claims, capacity, promises, devices, prepareRewind, imageFiles },
     hypervisor,
   );
   if (!('refusal' in hypervisor)) serveAgentCalls(shared, hypervisor);
@@ -209,13 +212,11 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
   const usage = startServerUsage({ runtime, rpc, claims }, hypervisor);
   const vitals = (): ComputeVitals => {
     const well = vitalsOf(claims, ownRoom(), hypervisor, capacity, system.gauges);
-    const refusal = parts.selfCheck?.refusal();
-    if (!refusal) return well;
+    const refusalOf = (name = 'qemu'): Sickness | undefined => parts.selfCheck?.refusal(driverNameOf(name));
     // Older hosts go by this alone, when they place a server.
-    const hypervisors = parts.selfCheck?.sickness()
-      ? []
-      : well.hypervisors.filter((name) => driverNameOf(name) !== 'qemu');
-    return { ...well, hypervisors, computeRefusal: refusalText(parts, refusal) };
+    const hypervisors = well.hypervisors.filter((name) => !refusalOf(name));
+    const refusal = refusalOf() ?? (hypervisors.length === 0 && refusalOf(well.hypervisors[0]));
+    return { ...well, hypervisors, ...(refusal && { computeRefusal: refusalText(parts, refusal) }) };
   };
   const { servers, moves } = host;
   const meter = startLoadMeter({

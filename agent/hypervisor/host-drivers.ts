@@ -64,7 +64,6 @@ export const combineDrivers = async (drivers: Drivers, guard: Guard): Promise<Hy
       owners.delete(id);
     },
     checkPrograms: async () => drivers.get('qemu')?.checkPrograms?.(),
-    tryStart: async () => drivers.get('qemu')?.tryStart?.(),
     sshPort: async (id) => ownerOf(id).sshPort?.(id),
     lostFiles: async (id) => (await ownerOf(id).lostFiles?.(id)) ?? [],
     readFirmware: async (id, store) => ownerOf(id).readFirmware?.(id, store),

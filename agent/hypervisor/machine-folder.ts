@@ -4,6 +4,7 @@
  * in `tpm/`, whose content the agent does not trust.
  */
 
+import { hash } from 'node:crypto';
 import { once } from 'node:events';
 import { chmod, constants, open, rm } from 'node:fs/promises';
 import { connect, type Socket } from 'node:net';
@@ -60,6 +61,12 @@ export const machineFolder = (directory: string, id: string): string => {
   if (isMachineId(id)) return resolve(directory, id);
   throw new ShoalError('BAD_REQUEST', `Cannot use ${JSON.stringify(id)} as a machine id: expected a UUID`);
 };
+
+export const trialFolder = 'trial';
+
+/** The same after a restart, and another for each agent of a machine. */
+export const trialIdOf = (directory: string): string =>
+  `00000000-0000-4000-8000-${hash('sha256', directory).slice(0, 12)}`;
 
 /** A folder without a definition is left over from an interrupted attempt, and is emptied. */
 export const createFolder = async ({ folder }: { readonly folder: string }): Promise<void> => {

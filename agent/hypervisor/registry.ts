@@ -68,23 +68,27 @@ export interface OpenedDrivers {
   readonly hypervisor: Hypervisor | Refusal;
   /** Why drivers that the settings ask for cannot run. */
   readonly problems: readonly string[];
-  /** QEMU is installed and does not run. `attempt` throws until it does. */
-  readonly broken?: { readonly why: string; attempt(): Promise<void> } | undefined;
+  /** The drivers that are installed and do not run. `attempt` throws until they do. */
+  readonly broken: readonly { readonly name: string; readonly why: string; attempt(): Promise<void> }[];
 }
 
-const tryQemu = async ({ accel = 'auto' }: RegistrySettings): Promise<void> => {
-  const found = await (await import('./qemu/probe.ts')).probeQemu(accel);
+const tryAgain = async (name: string, { accel = 'auto' }: RegistrySettings): Promise<void> => {
+  const found =
+    name === 'xen'
+      ? await (await import('./xen/driver.ts')).probeXen()
+      : await (await import('./qemu/probe.ts')).probeQemu(accel);
   if ('refusal' in found) throw new Error(found.refusal);
 };
 
 export const openDrivers = async (parts: DriverParts, settings: RegistrySettings): Promise<OpenedDrivers> => {
   const drivers = new Map<DriverName, MachineDriver>();
   const [reasons, problems]: [string[], string[]] = [[], []];
-  let broken: OpenedDrivers['broken'];
+  const broken: OpenedDrivers['broken'][number][] = [];
   for (const [name, result] of Object.entries(settings.drivers ?? (await probeAll(parts, settings)))) {
     if ('refusal' in result) {
       reasons.push(result.refusal);
-      if (result.isBroken) broken = { why: result.refusal, attempt: () => tryQemu(settings) };
+      if (result.isBroken)
+        broken.push({ name, why: result.refusal, attempt: () => tryAgain(name, settings) });
       if (name in (settings.hypervisors ?? {}))
         problems.push(`It cannot use a configured hypervisor. ${result.refusal}`);
     } else drivers.set(name as DriverName, result);

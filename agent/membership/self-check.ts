@@ -7,6 +7,7 @@
  * Rounds are counted, not time, so a stall of the whole agent is no sickness. Nor is a full disk, which has its own rules.
  *
  * Some abilities are needed only to start servers. A host that lacks one takes no new servers, and keeps all its other work.
+ * Each such watch belongs to one hypervisor, by default QEMU, and concerns only its servers.
  */
 import { type CheckResult, hostFinding } from '../../proto/finding.ts';
 import { minuteMs, secondMs } from '../../proto/units.ts';
@@ -43,6 +44,8 @@ const abilities = {
 
 type Ability = keyof typeof abilities;
 
+const usualDriver = 'qemu';
+
 /**
  * A busy disk can take seconds, so silence is borne longer than errors. CockroachDB also gives a stalled disk 20 s, and a
  * machine has 30 s to start. A host that fails now and then must not get its servers back in between.
@@ -78,19 +81,19 @@ export interface Sickness {
 
 export interface SelfCheck {
   /** `attempt` rejects or hangs while the host lacks the ability. One attempt runs at a time. */
-  watch(ability: Ability, attempt: () => Promise<unknown>): void;
+  watch(ability: Ability, attempt: () => Promise<unknown>, driver?: string): void;
   /** For a part that did not open when the agent started. The host lacks the ability from now on, and `attempt` finds the repair. */
-  lacks(ability: Ability, why: string, attempt: () => Promise<unknown>): void;
+  lacks(ability: Ability, why: string, attempt: () => Promise<unknown>, driver?: string): void;
   /** Resolves when such a part would open. The agent must then start again. */
   readonly repaired: Promise<void>;
   /** What keeps the host from all its work. */
   sickness(): Sickness | undefined;
   /** What keeps it from starting servers: that, or a lesser fault. */
-  refusal(): Sickness | undefined;
+  refusal(driver?: string): Sickness | undefined;
   /** Tries now what all work needs. For a caller that has failed, and must know whether the host is to blame. */
   passes(): Promise<boolean>;
   /** Tries now what only a start needs, and resolves with the refusal. One failure is enough for that. */
-  tryStart(): Promise<Sickness | undefined>;
+  tryStart(driver?: string): Promise<Sickness | undefined>;
   /** The fastest of the last minute's synced writes to the store. Undefined until there are enough. */
   writeMs(): number | undefined;
   findings(): CheckResult[];
@@ -101,6 +104,7 @@ type Outcome = { readonly is: 'passed' } | { readonly is: 'failed' | 'silent'; r
 
 interface Watch extends Reconciler {
   readonly ability: Ability;
+  readonly driver: string;
   readonly timesMs: readonly number[];
   round(): Promise<Outcome>;
   /** One round, whose failure counts at once. */
@@ -122,11 +126,13 @@ const outcomeOf = async (attempt: () => Promise<unknown>, { failsWhenFull }: Rul
 const startWatch = (
   runtime: Runtime,
   ability: Ability,
+  driver: string,
   attempt: () => Promise<unknown>,
   changed: () => void,
 ): Watch => {
   const rule: Rule = abilities[ability];
-  const { action, periodMs } = rule;
+  const { periodMs } = rule;
+  const action = driver === usualDriver ? rule.action : `${rule.action} with ${driver}`;
   const { roundMs, retryMs, roundsMax, passesToRecover } = paces[rule.neededFor];
   let isPending = false;
   let sickness: Sickness | undefined;
@@ -200,6 +206,7 @@ const startWatch = (
       return reconciler.stop();
     },
     ability,
+    driver,
     timesMs,
     round,
     sickness: () => sickness,
@@ -212,37 +219,41 @@ export const openSelfCheck = (runtime: Runtime, members: { setUnfit(isUnfit: boo
     watches.filter(({ ability }) => abilities[ability].neededFor === work);
   const firstOf = (some: Watch[]): Sickness | undefined => some.find((watch) => watch.sickness())?.sickness();
   const sickness = (): Sickness | undefined => firstOf(neededFor('all'));
-  const refusal = (): Sickness | undefined => sickness() ?? firstOf(neededFor('starts'));
+  const forStarts = (driver = usualDriver): Watch[] =>
+    neededFor('starts').filter((watch) => watch.driver === driver);
+  const refusal = (driver?: string): Sickness | undefined => sickness() ?? firstOf(forStarts(driver));
   const tell = (): void => members.setUnfit(sickness() !== undefined);
   const repaired = Promise.withResolvers<void>();
   return {
     sickness,
     refusal,
     repaired: repaired.promise,
-    lacks(ability, why, attempt) {
+    lacks(ability, why, attempt, driver = usualDriver) {
       const changed = (): void => (watch.sickness() ? tell() : repaired.resolve());
-      const watch = startWatch(runtime, ability, attempt, changed);
+      const watch = startWatch(runtime, ability, driver, attempt, changed);
       watches.push(watch);
       watch.fail(why);
     },
-    watch: (ability, attempt) => void watches.push(startWatch(runtime, ability, attempt, tell)),
+    watch: (ability, attempt, driver = usualDriver) =>
+      void watches.push(startWatch(runtime, ability, driver, attempt, tell)),
     async passes() {
       const outcomes = await Promise.all(neededFor('all').map((watch) => watch.round()));
       return !sickness() && outcomes.every(({ is }) => is === 'passed');
     },
-    async tryStart() {
-      if (!refusal()) await Promise.all(neededFor('starts').map((watch) => watch.decide()));
-      return refusal();
+    async tryStart(driver) {
+      if (!refusal(driver)) await Promise.all(forStarts(driver).map((watch) => watch.decide()));
+      return refusal(driver);
     },
     writeMs() {
       const { timesMs = [] } = watches.find(({ ability }) => ability === 'store') ?? {};
       return timesMs.length === timedAttempts ? Math.min(...timesMs) : undefined;
     },
     findings() {
-      const found = refusal();
-      if (!found) return [];
-      const kind = found.ability === 'store' ? 'METADATA_UNWRITABLE' : 'HOST_SICK';
-      return [hostFinding(sickness() ? kind : 'STARTS_FAILING', `It cannot ${found.action}: ${found.why}`)];
+      const all = [...new Set(watches.flatMap(({ driver }) => refusal(driver) ?? []))];
+      if (all.length === 0) return [];
+      const kind = sickness()?.ability === 'store' ? 'METADATA_UNWRITABLE' : 'HOST_SICK';
+      const text = all.map(({ action, why }) => `It cannot ${action}: ${why}`).join('. ');
+      return [hostFinding(sickness() ? kind : 'STARTS_FAILING', text)];
     },
     async stop() {
       await Promise.all(watches.map((watch) => watch.stop()));

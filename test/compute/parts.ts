@@ -157,7 +157,12 @@ export const openMachineParts = async (disks = [own('root')], fields = {}) => {
     devices: { assign: (_, define) => define({}) },
     starts: openStarts(noHold),
     firmware: openFirmwareCopies(parts),
-    lease: { hold: async () => 1, guard: noting('guard'), unguard: noting('unguard') },
+    lease: {
+      hold: async () => 1,
+      isOvertaken: () => false,
+      guard: noting('guard'),
+      unguard: noting('unguard'),
+    },
     hosts: { poke: (host) => parts.calls.push(`poke ${host}`) },
     lookSoon: noting('look soon'),
     capacity: () => ({ vcpus: 9, memoryMiB: 999, diskGiB: 9 }),

@@ -42,7 +42,7 @@ export interface FakeMachine {
   files: Record<string, string>;
 }
 
-export type FakeDisk = Map<string, FakeMachine> & { permits?: Permits };
+export type FakeDisk = Map<string, FakeMachine> & { permits?: Permits; isUnguarded?: boolean };
 
 export interface FakeHypervisor extends Hypervisor {
   readonly disk: FakeDisk;
@@ -72,7 +72,7 @@ export const powerOn = (disk: FakeDisk, id: string, nowMs: number): Power | unde
   const machine = disk.get(id);
   if (!machine?.definition) return undefined;
   const { term, untilMs, machines } = disk.permits ?? { machines: {} };
-  const isBarred = id in machines && (machines[id] !== term || nowMs >= untilMs);
+  const isBarred = !disk.isUnguarded && id in machines && (machines[id] !== term || nowMs >= untilMs);
   return isBarred && machine.power !== 'stopped' ? 'frozen' : machine.power;
 };
 

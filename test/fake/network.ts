@@ -4,17 +4,18 @@ import { switchNamespace } from '../../agent/fabric/plan/namespace-plan.ts';
 
 const nothing = () => {};
 
-/** `kernel` outlives the agent. `call` comes before each program that the real one would start, and may throw. */
+/** `kernel` outlives the agent. `call` comes before each program that the real one would start, and may throw. So may `need`, for a group of helpers. */
 export const fakeNetwork = (
   files: NetworkSystem['files'],
   address: string,
   kernel = {},
   call = async (_what: string) => {},
+  need = async (_what: string) => {},
 ): NetworkSystem => {
   const names = (): string[] => kernel.plan?.namespaces.map(({ name }) => name) ?? [];
   const apply = async (plan) => {
     await call('ip');
-    if (plan.namespaces.length > 0) await call('nft');
+    if (plan.namespaces.length > 0) await need('switch').then(() => call('nft'));
     if (plan.namespaces.some(({ dnsmasq }) => dnsmasq)) await call('dnsmasq');
     kernel.plan = plan;
     kernel.onPlan?.();
@@ -24,6 +25,7 @@ export const fakeNetwork = (
     files,
     async probeKernel() {
       try {
+        await need('namespace');
         for (const program of ['dnsmasq', 'nft', 'ip']) await call(program);
         return { supportsVlan: true };
       } catch ({ message }) {

@@ -59,7 +59,11 @@ export const proveThroughApi = (name: 'lxc' | 'uml', checkConfinement): void => 
         await ssh('until [ -s /etc/greeting ]; do sleep 1; done; hostname; cat /etc/greeting'),
         'guest\nfrom user data',
       );
-      t.regex((await act({ 'os-getConsoleOutput': {} })).output, /shoal-guest: ready/);
+      // The guest says so only after it has begun to serve ssh.
+      await until('the guest is ready', async () => {
+        await steadyTimers.sleep(300);
+        return (await act({ 'os-getConsoleOutput': {} })).output.includes('shoal-guest: ready');
+      });
     },
   );
 

@@ -8,11 +8,14 @@ import { run } from '../../cli/guest/run.ts';
 import { aServer } from '../compute/samples.ts';
 import { proveHypervisor } from '../conform/hypervisor.ts';
 import { guestFor } from './guests.ts';
+import { proveFailingTrial, proveLocalDriver } from './local-checks.ts';
 import { localSubject } from './local-subject.ts';
 import { scratchFolder } from './remote/test-host.ts';
 
 const subject = await localSubject(openUml, { baseFile: await guestFor('uml') });
 await proveHypervisor('uml', subject);
+proveLocalDriver('uml', subject);
+proveFailingTrial('uml', 'openUml', 'pivot_root');
 
 test.serial('uml: the config drive holds the largest metadata and user data', async (t) => {
   const directory = scratchFolder();

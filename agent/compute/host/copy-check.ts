@@ -94,6 +94,8 @@ export const checkCopy = async (
     return 'killed';
   }
   const leaseTerm = await parts.lease.hold();
+  if (parts.lease.isOvertaken(id) && ((await parts.hypervisor.power(id)) ?? 'stopped') !== 'stopped')
+    return kill(parts, id, 'killing a server that a copy of this host may have run');
   if (server.leaseTerm === leaseTerm) {
     await parts.lease.guard(id, leaseTerm);
     return 'current';

@@ -56,11 +56,7 @@ export interface Exits {
 export const openExits = (parts: ExitParts): Exits => {
   const { runtime, selfCheck, hypervisor, lease } = parts;
 
-  /** A lesser fault concerns QEMU's servers only. */
-  const refusalFor = ({ driver }: Server): Sickness | undefined =>
-    driver ? selfCheck?.sickness() : selfCheck?.refusal();
-  const tryStartFor = async (server: Server): Promise<Sickness | undefined> =>
-    server.driver ? refusalFor(server) : selfCheck?.tryStart();
+  const refusalFor = ({ driver }: Server): Sickness | undefined => selfCheck?.refusal(driver);
   const isUnserved = ({ id }: Server): boolean =>
     selfCheck?.refusal()?.ability === 'disks' &&
     machineExports(parts, id).some(({ state }) => state === 'opening');
@@ -123,7 +119,7 @@ export const openExits = (parts: ExitParts): Exits => {
     async blame(step, server, error) {
       if (!isStart(step, server)) return undefined;
       return mayBeHostFault(error)
-        ? tryStartFor(server)
+        ? selfCheck?.tryStart(server.driver)
         : error.code === 'NO_CAPACITY'
           ? refusalFor(server)
           : undefined;

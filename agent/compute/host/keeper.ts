@@ -110,6 +110,7 @@ export const startKeeper = (given: Omit<KeeperParts, 'lookSoon' | 'firmware'> & 
   const takeStep = async (serverId: string, tending: Tending): Promise<boolean> => {
     tending.interrupt = new AbortController();
     const signal = AbortSignal.any([stopping.signal, tending.interrupt.signal]);
+    parts.lease.lift(serverId);
     tending.seen = read(serverId);
     const server = await tending.seen;
     parts.departures.endOthers(serverId, server);
@@ -118,6 +119,7 @@ export const startKeeper = (given: Omit<KeeperParts, 'lookSoon' | 'firmware'> & 
     if (server?.host === self && server.wanted !== 'deleted') {
       // Throws while the server's driver is missing, when its machine would seem to be lost.
       driverOf(hypervisor, server);
+      if (parts.formats.has('serverMoves')) await parts.lease.confirm();
       if (await exits.leaves(server)) return rereadAfterExit(server);
       const refusal = exits.buildRefusal(server);
       if (refusal) return steps.handleFailure({ do: 'build' }, server, refusal).then(() => false);

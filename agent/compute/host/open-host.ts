@@ -4,6 +4,7 @@ import { ShoalError } from '../../../proto/error.ts';
 import type { CheckResult } from '../../../proto/finding.ts';
 import type { HostMoves } from '../../../proto/rest/cluster/host.ts';
 import type { Fabric } from '../../fabric/port.ts';
+import { isRemote } from '../../hypervisor/kinds.ts';
 import type { Hypervisor, Refusal } from '../../hypervisor/port.ts';
 import type { Formats } from '../../membership/formats.ts';
 import type { Bulk, Rpc } from '../../peer/port.ts';
@@ -11,8 +12,8 @@ import type { Reconciler } from '../../runtime/reconciler.ts';
 import type { LedKeys, Tables } from '../../table/port.ts';
 import type { HostCalls } from '../calls/host-calls.ts';
 import { type LeaseHolder, startLeaseHolder } from '../lease/holder.ts';
-import { openLeases, renewed } from '../lease/lease.ts';
-import { hasMovableGuest, stepsAside } from '../lease/step-aside.ts';
+import { isHeldBy, openLeases, renewed } from '../lease/lease.ts';
+import { handOffMsMax, hasGuest, stepsAside } from '../lease/step-aside.ts';
 import { haltMachines } from '../machine/halt-machines.ts';
 import { refusalText } from '../machine/host-fault.ts';
 import { releaseExports } from '../machine/machine-disks.ts';
@@ -23,6 +24,7 @@ import { serveEndEvacuated } from '../move/end-evacuated.ts';
 import { type Failover, serveTakeOver, startFailover } from '../move/failover.ts';
 import { openMigrationLog } from '../move/migration-log.ts';
 import { type Moves, openMoves } from '../move/moves.ts';
+import { startOverdueHandOffs } from '../move/overdue.ts';
 import type { ReturnParts } from '../move/returns.ts';
 import type { TargetParts } from '../move/targets.ts';
 import type { Maintenance } from '../place/maintenance.ts';
@@ -50,6 +52,8 @@ export interface HostParts
   extends Omit<KeeperParts, OwnParts | 'hosts'>,
     Pick<TargetParts, 'promises' | 'placer'>,
     Pick<ReturnParts, 'groups' | 'displaced'> {
+  /** Of the lease. */
+  readonly holder: string;
   readonly maintenance: Maintenance;
   readonly clusterStop: ClusterStop;
   readonly hold: GuestHold;
@@ -83,6 +87,7 @@ interface Running {
   readonly keeper: Keeper;
   readonly lease: LeaseHolder;
   readonly drain: Drain;
+  readonly overdue: Reconciler;
   movable(): Server[];
   readonly reporters: readonly (Reconciler & Pick<Host, 'findings'>)[];
 }
@@ -112,20 +117,29 @@ export const openHost = (given: HostParts, hypervisor: Hypervisor | Refusal): Ho
   /** For servers that are new here: a placement that was decided just before the maintenance began must fail too. */
   const capacity: HostParts['capacity'] = (driver) => {
     if (isInMaintenance()) throw new ShoalError('NO_CAPACITY', 'The host is in maintenance');
-    const refusal = (driver ?? 'qemu') === 'qemu' ? selfCheck?.refusal() : selfCheck?.sickness();
+    const refusal = selfCheck?.refusal(driver);
     if (refusal) throw new ShoalError('NO_CAPACITY', refusalText(parts, refusal));
     if (parts.clusterStop.isStoppingHere()) throw new ShoalError('NO_CAPACITY', 'The cluster is stopping');
     return parts.capacity(driver);
   };
 
   let movableSinceMs: number | undefined;
-  const isSteppingAside = (): boolean => {
+  /** The servers that a sick host should give away, and whether it has had a guest among them for too long. */
+  const leaving = (): { readonly movable: Server[]; readonly isOverdue: boolean } => {
     const movable = (selfCheck?.sickness() && running?.movable()) || [];
     const nowMs = runtime.clock.monotonicMs();
-    movableSinceMs = hasMovableGuest(movable) ? (movableSinceMs ?? nowMs) : undefined;
-    return (
-      movable.length > 0 && stepsAside(started().keeper.servers(), movable, nowMs - (movableSinceMs ?? nowMs))
-    );
+    movableSinceMs = movable.some(hasGuest) ? (movableSinceMs ?? nowMs) : undefined;
+    return { movable, isOverdue: nowMs - (movableSinceMs ?? nowMs) > handOffMsMax };
+  };
+  const isSteppingAside = (): boolean => {
+    const { movable, isOverdue } = leaving();
+    if (movable.length === 0) return false;
+    const { keeper, lease } = started();
+    return stepsAside(keeper.servers(), movable, isOverdue && lease.arePermitsLost());
+  };
+  const overdueGuests = (): Server[] => {
+    const { movable, isOverdue } = leaving();
+    return isOverdue && !isSteppingAside() ? movable.filter(hasGuest) : [];
   };
 
   const serveMachines = (driver: Hypervisor): (() => Running) => {
@@ -139,10 +153,14 @@ export const openHost = (given: HostParts, hypervisor: Hypervisor | Refusal): Ho
     });
     selfCheck?.watch('permits', async () => running?.lease.checkPermits());
     selfCheck?.watch('hypervisor', async () => driver.checkPrograms?.());
-    selfCheck?.watch('machines', async () => {
-      await driver.tryStart?.();
-      await parts.fabric?.check();
-    });
+    for (const [name, each] of driver.drivers ?? [['qemu', driver] as const]) {
+      if (isRemote(name)) continue;
+      const trial = async (): Promise<void> => {
+        await each.tryStart?.();
+        await parts.fabric?.check();
+      };
+      selfCheck?.watch('machines', trial, name);
+    }
     return () => {
       const lease = startLeaseHolder({ ...parts, hypervisor: driver, isSteppingAside }, parts.rpc.self, () =>
         keeper.lookAtAll(),
@@ -166,7 +184,8 @@ export const openHost = (given: HostParts, hypervisor: Hypervisor | Refusal): Ho
       };
       const drain = startDrain(own);
       const findings = startFindings(own);
-      return { lease, keeper, drain, movable: findings.movable, reporters: [findings, drain] };
+      const overdue = startOverdueHandOffs({ ...parts, hypervisor: driver, lease }, overdueGuests);
+      return { lease, keeper, drain, overdue, movable: findings.movable, reporters: [findings, drain] };
     };
   };
   const startMachines = 'refusal' in hypervisor ? undefined : serveMachines(hypervisor);
@@ -210,13 +229,16 @@ export const openHost = (given: HostParts, hypervisor: Hypervisor | Refusal): Ho
     async haltGuests(graceMs) {
       if ('refusal' in hypervisor) return;
       await haltMachines(hypervisor, { graceMs });
-      await parts.leases.change(parts.rpc.self, (lease) => renewed(lease, 0));
+      await parts.leases.change(parts.rpc.self, (lease) =>
+        isHeldBy(lease, parts.holder, hypervisor.guard.permits().term) ? renewed(lease, 0) : lease,
+      );
     },
     async stop() {
       const stoppable = [
         parts.clusterStop,
         running?.lease,
         running?.keeper,
+        running?.overdue,
         ...(running?.reporters ?? []),
         failover,
       ];

@@ -35,11 +35,11 @@ export const serveHostCalls = (parts: {
     const { serverId, projectId, vcpus, memoryMiB, diskGiB, driver, devices } = request;
     if ('refusal' in host) throw new ShoalError('NO_CAPACITY', `Cannot run machines here: ${host.refusal}`);
     // A trial that fails makes `capacity` refuse. A start also needs the server's record.
-    if (request.triesStart && !driver && selfCheck)
+    if (request.triesStart && selfCheck)
       await within(
         runtime,
         claimTrialMs,
-        Promise.all([selfCheck.tryStart(), records.servers.get(projectId, serverId)]),
+        Promise.all([selfCheck.tryStart(driver), records.servers.get(projectId, serverId)]),
         () => {
           const silence = { action: 'start servers', why: 'there is no answer' };
           throw new ShoalError('NO_CAPACITY', refusalText(parts, silence));

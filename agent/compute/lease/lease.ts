@@ -12,6 +12,10 @@ export interface Lease {
   /** How long the holder's machines may run on this renewal. */
   readonly durationMs: number;
   readonly isRevoked: boolean;
+  /** The machine that renews it. A copy of the data directory has the same host id on another. Earlier releases name none. */
+  readonly holder?: string;
+  /** The term in which it last passed to another machine. */
+  readonly takenInTerm?: number;
 }
 
 export const renewPeriodMs = 2 * secondMs;
@@ -20,12 +24,22 @@ export const leaseMs = 15 * secondMs;
 export const parkedLeaseMs = 4 * minuteMs;
 
 /** The extra third covers clock drift, and a guard that is late. */
-export const expiryOf = ({ durationMs }: Lease): number => (durationMs * 4) / 3;
+export const expiryOf = ({ durationMs }: Pick<Lease, 'durationMs'>): number => (durationMs * 4) / 3;
 
 /** The state of a host that has never had a lease. */
 export const noLease: Lease = { term: 0, renewals: 0, durationMs: leaseMs, isRevoked: true };
 
+export const isUnchanged = (a: Lease, b: Lease): boolean => a.term === b.term && a.renewals === b.renewals;
+
+/** A term has one holder. So a machine with permits of that term holds it, even if its address has changed since. */
+export const isHeldBy = (lease: Lease, holder: string, permitTerm: number): boolean =>
+  (lease.holder ?? holder) === holder || lease.term === permitTerm;
+
+/** To renew next, for a machine that takes the lease from another. */
+export const taken = (lease: Lease): Lease => ({ ...lease, isRevoked: true, takenInTerm: lease.term + 1 });
+
 export const renewed = (lease: Lease, durationMs: number): Lease => ({
+  ...lease,
   term: lease.isRevoked ? lease.term + 1 : lease.term,
   renewals: lease.renewals + 1,
   durationMs,

@@ -3,24 +3,19 @@ import { secondMs } from '../../../proto/units.ts';
 import { needsLease } from '../record/disks.ts';
 import type { Server } from '../record/server.ts';
 
-/** The host gives its servers away one by one for this long, which is two passes of its reconciler. */
-const handOffMsMax = 30 * secondMs;
+/** Two passes of the reconciler. After that, a guest leaves without it (`move/overdue.ts`). */
+export const handOffMsMax = 30 * secondMs;
 
-const hasGuest = ({ wanted, vmState }: Server): boolean =>
+export const hasGuest = ({ wanted, vmState }: Server): boolean =>
   (wanted === 'running' || wanted === 'paused') && vmState !== 'error' && vmState !== 'building';
 
-/**
- * `movable` are those of `servers` that another host would take, and `movableMs` is for how long there has been a guest
- * among them. A guest that must stay is frozen only for one that the host fails to give away.
- */
+/** `movable` are those of `servers` that another host would take. A guest that must stay prevents it, unless all are frozen anyway. */
 export const stepsAside = (
   servers: readonly Server[],
   movable: readonly Server[],
-  movableMs: number,
+  areAllFrozen: boolean,
 ): boolean => {
   const isStaying = (server: Server): boolean =>
     hasGuest(server) && needsLease(server) && !movable.includes(server);
-  return servers.some(isStaying) ? movableMs > handOffMsMax : movable.length > 0;
+  return movable.length > 0 && (areAllFrozen || !servers.some(isStaying));
 };
-
-export const hasMovableGuest = (movable: readonly Server[]): boolean => movable.some(hasGuest);

@@ -8,7 +8,7 @@ import { derived, predecessorsOf } from '../../membership/derived.ts';
 import type { Member, Members } from '../../membership/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import { type Reconciler, startReconciler } from '../../runtime/reconciler.ts';
-import { expiryOf, type Lease, type Leases } from './lease.ts';
+import { expiryOf, isUnchanged, type Lease, type Leases } from './lease.ts';
 
 const watchPeriodMs = secondMs;
 /** A host that gossip hears from is probably just overloaded. */
@@ -63,8 +63,6 @@ const neighboursOf = (members: Members): Map<string, number> => {
   }
   return delays;
 };
-
-const isUnchanged = (a: Lease, b: Lease): boolean => a.term === b.term && a.renewals === b.renewals;
 
 export const startLeaseWatcher = <Stranded>(parts: WatcherParts<Stranded>): Reconciler => {
   const { runtime, members, leases } = parts;

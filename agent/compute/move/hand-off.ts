@@ -35,6 +35,8 @@ export interface Departure {
   readonly withGroup?: boolean;
   /** Hosts that it must not go to. */
   readonly not?: readonly string[];
+  /** For a caller without the server's lock. It stops the machine in its own way, and calls `then` while it cannot run. */
+  withFence?(then: () => Promise<void>): Promise<void>;
 }
 
 const cannotStop = (why: string): ShoalError =>
@@ -82,14 +84,16 @@ export const handOff = async (parts: HandOffParts, seen: Server, departure: Depa
   if (!waits && !isEvacuating(seen) && (await isPointless())) return false;
   const server = await markEvacuating(parts, seen, (current) => current.wanted === seen.wanted, start && why);
   if (!server) return true;
+  const { withFence = (then) => fence(parts, server, departure).then(then) } = departure;
   let hasTarget = false;
   const problem = await problemOf(
     findTarget(parts, server, searchFor(server, departure), async (host) => {
       await claimTried(parts, host, server);
       hasTarget = true;
-      await fence(parts, server, departure);
-      await changeMove(parts, server, isEvacuating, (current) => ({ ...current, leaseTerm: undefined }));
-      await askTakeOver(parts, host, server, noTerm);
+      await withFence(async () => {
+        await changeMove(parts, server, isEvacuating, (current) => ({ ...current, leaseTerm: undefined }));
+        await askTakeOver(parts, host, server, noTerm);
+      });
     }),
   );
   if (problem === undefined) return true;

@@ -11,6 +11,8 @@ export interface Machine extends DriverParts {
   readonly id: string;
   readonly folder: string;
   readonly launcher: Launcher;
+  /** It has no guest to boot, and must stay up all the same (`trial.ts`). */
+  readonly isTrial?: true;
 }
 
 /** Beside `machineFiles`. */
@@ -38,6 +40,8 @@ export interface Backend {
   readonly capabilities: Pick<Capabilities, 'diskSources' | 'devicesMax' | 'takesConfigFiles' | 'hasOneCpu'>;
   /** Creates the disks and the config drive in the machine's empty folder. */
   create(machine: Machine, spec: MachineSpec, signal: AbortSignal): Promise<void>;
+  /** Writes the image of a trial machine to that path, and resolves with its format. */
+  trialImage(machine: Machine, path: string, signal: AbortSignal): Promise<'raw' | 'qcow2'>;
   /** In the machine's folder. */
   diskFiles(definition: MachineDefinition): string[];
   portDevice(machine: Machine, nic: Nic): Promise<PortDevice>;

@@ -3,7 +3,7 @@
  * that outlives the agent. Changes to a machine run one at a time. Design: docs/design/hypervisors.md.
  */
 import { open, readdir, rm } from 'node:fs/promises';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import type { Duplex } from 'node:stream';
 import { ShoalError } from '../../../proto/error.ts';
 import { MiB } from '../../../proto/units.ts';
@@ -16,7 +16,14 @@ import { readConsoleLog, trimLogs } from '../console-log.ts';
 import { checkDevices } from '../devices.ts';
 import { maintenancePeriodMs, qmpPendingMax } from '../limits.ts';
 import { lostFilesOf, type NeededFiles } from '../lost-files.ts';
-import { createFolder, isMachineId, machineFiles, machineFolder } from '../machine-folder.ts';
+import {
+  createFolder,
+  isMachineId,
+  machineFiles,
+  machineFolder,
+  trialFolder,
+  trialIdOf,
+} from '../machine-folder.ts';
 import type {
   Capabilities,
   DriverParts,
@@ -29,6 +36,7 @@ import { type Backend, localFiles, type Machine, runFor } from './backend.ts';
 import { loadDefinition, saveDefinition } from './files.ts';
 import { end, powerOf, setPaused, setPower, supervisorOf } from './power.ts';
 import { openFifo, openSerial } from './serial.ts';
+import { clearTrial, tryStart } from './trial.ts';
 
 const requireDefinition = async ({ id, folder }: Machine): Promise<MachineDefinition> => {
   const definition = await loadDefinition(folder);
@@ -115,6 +123,17 @@ export const openLocalDriver = (parts: DriverParts, directory: string, backend: 
   const list = async (): Promise<string[]> =>
     ((await readdir(directory).catch(unlessAbsent)) ?? []).filter(isMachineId);
 
+  const trial: Machine = {
+    ...machineOf(trialIdOf(directory)),
+    folder: resolve(directory, trialFolder),
+    isTrial: true,
+  };
+  const clearOldTrial = (): Promise<void> =>
+    locks
+      .run(trial.id, () => clearTrial(backend, trial))
+      .catch((error: unknown) => runtime.log.warn('cannot remove the trial machine', { error }));
+  void clearOldTrial();
+
   const watchMachines = async (): Promise<void> => {
     const now = new Map<string, Power>();
     for (const id of await list()) {
@@ -135,6 +154,7 @@ export const openLocalDriver = (parts: DriverParts, directory: string, backend: 
     name: backend.name,
     capabilities,
     list,
+    tryStart: () => locks.run(trial.id, () => tryStart(backend, trial)),
     define: (spec, signal) =>
       change(spec.id, (machine) => {
         checkDevices(capabilities, spec);
@@ -193,7 +213,7 @@ export const openLocalDriver = (parts: DriverParts, directory: string, backend: 
     async close() {
       listeners.clear();
       for (const session of sessions.values()) session.destroy();
-      await watching.stop();
+      await Promise.all([watching.stop(), clearOldTrial()]);
     },
   };
 };

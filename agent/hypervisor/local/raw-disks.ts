@@ -61,6 +61,11 @@ export const createRawDisk = async (machine: Machine, disk: Disk, signal: AbortS
     });
 };
 
+export const emptyImage: Backend['trialImage'] = async (machine, path, signal) => {
+  await runFor(machine, 'make the image', ['qemu-img', 'create', '-f', 'qcow2', path, '1M'], { signal });
+  return 'qcow2';
+};
+
 /** Whether the disk begins with an MBR, which a GPT disk also has. */
 export const isPartitioned = async ({ folder }: Machine, disk: Disk): Promise<boolean> => {
   await using file = await open(join(folder, rawFile(disk)));

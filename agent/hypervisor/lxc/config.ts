@@ -37,6 +37,11 @@ const limitsOf = ({ vcpus, memoryMiB }: MachineDefinition, host: HostFacts): str
       ];
 };
 
+/** A trial machine has no programs, and borrows one of the host. */
+export const trialConfig = `lxc.mount.entry = /usr usr none rbind,ro,create=dir 0 0
+lxc.init.cmd = /usr/bin/sleep infinity
+`;
+
 export const lxcConfig = (machine: MachineDefinition, { nics }: Wiring, host: HostFacts): string =>
   [
     `rootfs.path = dir:${mountPoint}/root`,

@@ -10,13 +10,14 @@ import type { Driver } from '../port.ts';
 import { missingPrograms } from '../program.ts';
 import { appArmorScript, hasAppArmor, unloadProfile } from './apparmor.ts';
 import { prepareCgroups, removeContainerCgroups } from './cgroups.ts';
-import { lxcConfig } from './config.ts';
+import { lxcConfig, trialConfig } from './config.ts';
 import {
   createRoot,
   diskFile,
   mountPoint,
   packRoot,
   rootIdOf,
+  trialImage,
   withoutSubuid,
   withRoot,
 } from './root-disk.ts';
@@ -46,6 +47,7 @@ const backend: Backend = {
   name: 'lxc',
   capabilities: { diskSources: ['image'], devicesMax: 17, takesConfigFiles: true },
   create: createRoot,
+  trialImage,
   diskFiles: () => [diskFile],
   portDevice: async (_machine, nic) => vethFor(nic),
   async prepare(machine, definition, wiring) {
@@ -54,7 +56,10 @@ const backend: Backend = {
       hasAppArmor: await hasAppArmor(),
       ...(await prepareCgroups(machine)),
     };
-    await writeFile(join(machine.folder, configFile), lxcConfig(definition, wiring, host));
+    await writeFile(
+      join(machine.folder, configFile),
+      lxcConfig(definition, wiring, host) + (machine.isTrial ? trialConfig : ''),
+    );
     const script = host.hasAppArmor ? appArmorScript + supervisor : supervisor;
     return { command: withRoot(script, machine.id), networkNamespace: wiring.namespace };
   },

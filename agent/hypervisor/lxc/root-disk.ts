@@ -9,7 +9,7 @@ import { dirname, join } from 'node:path';
 import { ShoalError } from '../../../proto/error.ts';
 import { GiB } from '../../../proto/units.ts';
 import { unlessAbsent } from '../../base/absent.ts';
-import { localFiles, type Machine, runFor, shell } from '../local/backend.ts';
+import { type Backend, localFiles, type Machine, runFor, shell } from '../local/backend.ts';
 import { writeConfigFolder } from '../local/files.ts';
 import type { MachineSpec } from '../port.ts';
 
@@ -78,6 +78,13 @@ export const createRoot = async (machine: Machine, spec: MachineSpec, signal: Ab
   await run('make the disk', ['mke2fs', '-qF', '-t', 'ext4', '-m', '0', '-E', options, diskFile]);
   const unpack = `exec < "$2"; rmdir ${mountPoint}/root/lost+found\n${tar} --chroot --exclude '^dev/*' -xpf -`;
   await run('unpack the root archive', withRoot(unpack, String(rootId), source.baseFile));
+};
+
+/** Only what leads to the host's /usr, and the mount points. */
+export const trialImage: Backend['trialImage'] = async (machine, path, signal) => {
+  const script = 'mkdir files; cd files; mkdir dev proc sys; ln -s usr/lib usr/lib64 .; bsdtar -cf "$1" .';
+  await runFor(machine, 'make the image', shell(script, path), { signal });
+  return 'raw';
 };
 
 export const packRoot = async (machine: Machine, signal: AbortSignal): Promise<void> => {

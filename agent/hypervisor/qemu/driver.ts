@@ -19,7 +19,7 @@ import { readConsoleLog, trimLogs } from '../console-log.ts';
 import { openGuard } from '../guard.ts';
 import { copyWaitMs, maintenancePeriodMs, qmpPendingMax } from '../limits.ts';
 import { lostFilesOf } from '../lost-files.ts';
-import { diskSocketFile, isMachineId, machineFolder } from '../machine-folder.ts';
+import { diskSocketFile, isMachineId, machineFolder, trialFolder, trialIdOf } from '../machine-folder.ts';
 import { findMachineProcess, isSuspended } from '../machine-process.ts';
 import type { Capabilities, ConsoleKind, Driver, DriverParts, Hypervisor, QemuSettings } from '../port.ts';
 import { clearCopies, copyFilesIn } from './block-jobs.ts';
@@ -56,7 +56,7 @@ import { copyDisk, restore, suspend } from './saved-state.ts';
 import { screenshot } from './screenshot.ts';
 import { devicesMax } from './slots.ts';
 import { limitDisks } from './throttle.ts';
-import { checkPrograms, clearTrial, trialFolder, trialIdOf, tryStart } from './trial.ts';
+import { checkPrograms, clearTrial, tryStart } from './trial.ts';
 
 const capabilitiesOf = ({ fabric }: DriverParts): Capabilities => ({
   diskSources: ['image', 'blank', 'nbd'],

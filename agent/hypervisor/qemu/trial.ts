@@ -2,9 +2,8 @@
  * Tells a broken host from a broken server: a machine without an image, whose guest never runs, takes the same way as
  * any other. Its folder has no machine's name, so no list shows it.
  */
-import { hash } from 'node:crypto';
-import { existsSync } from 'node:fs';
 import { MiB } from '../../../proto/units.ts';
+import { isPresent } from '../../base/absent.ts';
 import { findGuard } from '../guard.ts';
 import { programTimeoutMs } from '../limits.ts';
 import type { Guard, MachineSpec } from '../port.ts';
@@ -13,12 +12,6 @@ import { define, destroy } from './define.ts';
 import type { Machine } from './machine.ts';
 import { start } from './power.ts';
 import type { QemuPrograms } from './probe.ts';
-
-export const trialFolder = 'trial';
-
-/** The same after a restart, and another for each agent of a machine. */
-export const trialIdOf = (directory: string): string =>
-  `00000000-0000-4000-8000-${hash('sha256', directory).slice(0, 12)}`;
 
 const specOf = (id: string): MachineSpec => ({
   id,
@@ -32,7 +25,7 @@ const specOf = (id: string): MachineSpec => ({
 
 /** Also for what an agent that died has left. */
 export const clearTrial = async (machine: Machine): Promise<void> => {
-  if (existsSync(machine.folder)) await destroy(machine);
+  if (isPresent(machine.folder)) await destroy(machine);
 };
 
 export const tryStart = async (machine: Machine): Promise<void> => {

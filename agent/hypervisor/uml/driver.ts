@@ -11,7 +11,7 @@ import { programTimeoutMs } from '../limits.ts';
 import { type Backend, localFiles, type Machine, runFor, type Wiring } from '../local/backend.ts';
 import { openLocalDriver } from '../local/driver.ts';
 import { writeConfigFolder } from '../local/files.ts';
-import { createRawDisk, isPartitioned, rawFile, rawSnapshots } from '../local/raw-disks.ts';
+import { createRawDisk, emptyImage, isPartitioned, rawFile, rawSnapshots } from '../local/raw-disks.ts';
 import { machineFiles } from '../machine-folder.ts';
 import type { Driver, MachineDefinition, MachineSpec } from '../port.ts';
 import { missingPrograms } from '../program.ts';
@@ -63,6 +63,7 @@ const backendFor = (needsPreload: boolean): Backend => ({
   // UML has 16 block devices.
   capabilities: { diskSources: ['image', 'blank'], devicesMax: 15, takesConfigFiles: true, hasOneCpu: true },
   ...rawSnapshots,
+  trialImage: emptyImage,
   async create(machine, spec, signal) {
     for (const disk of spec.disks) await createRawDisk(machine, disk, signal);
     await makeFolder(join(machine.folder, umlFiles.jail), { mode: 0o777 });
@@ -99,6 +100,8 @@ const backendFor = (needsPreload: boolean): Backend => ({
       // With address randomization, UML spends up to 19 MiB of the guest's memory on tracking the gap before its heap.
       ...['setarch', '--addr-no-randomize'],
       ...['prlimit', '--core=0', 'linux.uml', ...kernelArguments(definition, wiring, rootDevice)],
+      // It waits for a disk that it does not have.
+      ...(machine.isTrial ? ['root=/dev/ubdp', 'rootwait'] : []),
     ]);
     // A quarter of a core is for the threads that do I/O.
     const size = { memoryMiB: definition.memoryMiB, cpusMax: definition.vcpus + 0.25 };

@@ -6,9 +6,9 @@ import { makeFolder } from '../../base/durable-path.ts';
 import { programTimeoutMs } from '../limits.ts';
 import { type Backend, type Machine, runFor, shell, vethFor } from '../local/backend.ts';
 import { openLocalDriver } from '../local/driver.ts';
-import { createRawDisk, rawFile, rawSnapshots } from '../local/raw-disks.ts';
+import { createRawDisk, emptyImage, rawFile, rawSnapshots } from '../local/raw-disks.ts';
 import { machineFiles } from '../machine-folder.ts';
-import type { Driver } from '../port.ts';
+import type { Driver, Refusal } from '../port.ts';
 import { findProgram, missingPrograms, runProgram } from '../program.ts';
 import {
   blockScript,
@@ -44,6 +44,8 @@ const backend: Backend = {
   // Disks are named xvda to xvdz.
   capabilities: { diskSources: ['image', 'blank'], devicesMax: 25 },
   ...rawSnapshots,
+  // The boot loader finds nothing on it, and waits.
+  trialImage: emptyImage,
   async create(machine, { disks, configDrive }, signal) {
     for (const disk of disks) await createRawDisk(machine, disk, signal);
     if (configDrive instanceof Uint8Array)
@@ -82,7 +84,9 @@ const backend: Backend = {
 };
 
 /** dom0 sees only its own share of the CPUs and the memory, so Xen is asked. */
-export const openXen: Driver = async (parts, { directory }) => {
+export const probeXen = async (): Promise<
+  Refusal | { readonly vcpus: number; readonly memoryMiB: number }
+> => {
   const refusal = await missingPrograms({
     xl: 'xen-utils',
     [bootLoader]: 'grub-xen-host',
@@ -94,12 +98,17 @@ export const openXen: Driver = async (parts, { directory }) => {
     runProgram(program, words, { timeoutMs: programTimeoutMs });
   const [info, dom0] = [await ask('info'), await ask('list', '0')];
   if (info.status !== 0 || dom0.status !== 0)
-    return { refusal: `xl does not work: ${info.stderr || dom0.stderr}`.slice(0, 300) };
+    return { refusal: `xl does not work: ${info.stderr || dom0.stderr}`.slice(0, 300), isBroken: true };
   const field = (name: string): string => new RegExp(`^${name}\\s*: (.*)$`, 'm').exec(info.stdout)?.[1] ?? '';
   if (!/\bhvm\b/.test(field('virt_caps')))
     return { refusal: 'PVH guests need hardware virtualization, which Xen does not find' };
   const dom0MiB = Number(/\s0\s+(\d+)\s/.exec(dom0.stdout)?.[1] ?? 0);
   const memoryMiB = Math.max(0, Math.floor(Number(field('total_memory')) * (1 - overheadShare)) - dom0MiB);
-  const room = { vcpus: Number(field('nr_cpus')), memoryMiB };
+  return { vcpus: Number(field('nr_cpus')), memoryMiB };
+};
+
+export const openXen: Driver = async (parts, { directory }) => {
+  const room = await probeXen();
+  if ('refusal' in room) return room;
   return { ...openLocalDriver(parts, directory, backend), remoteStatus: () => ({ room }) };
 };

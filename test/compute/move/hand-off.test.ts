@@ -62,6 +62,14 @@ test('hand-off: a machine with local disks that was frozen for it in vain is end
   t.deepEqual([parts.machine().power, parts.hypervisor.guard.permits().machines], ['stopped', {}]);
 });
 
+test('a guest whose permit is overtaken is killed, and not thawed', async (t) => {
+  const { parts, server } = await setUp({ fields: { leaseTerm: 1 } });
+  Object.assign(parts.lease, { hold: async () => 1, isOvertaken: () => false });
+  t.is(await checkCopy(parts, server), 'current');
+  parts.lease.isOvertaken = () => true;
+  t.deepEqual([await checkCopy(parts, server), await checkCopy(parts, server)], ['killed', 'current']);
+});
+
 test('hand-off: a build is taken from its host only while that has written no term', async (t) => {
   const { parts, server } = await setUp({ fields: { vmState: 'building', alternates: ['c'] } });
   await parts.change({ leaseTerm: 1 });
@@ -72,11 +80,11 @@ test('hand-off: a build is taken from its host only while that has written no te
   t.like(await parts.read(), { host: 'c', epoch: 2, alternates: [] });
 });
 
-test('a sick host lets its lease run out at once only if no guest must stay', (t) => {
+test('a sick host lets its lease run out only if that freezes no guest that must stay', (t) => {
   const [guest, pinned, stopped] = [running(), running(), running({ wanted: 'stopped' })];
   const onLocalDisk = running({ disks: [local('root')] });
-  t.true(stepsAside([guest, stopped, onLocalDisk], [guest], 0));
-  t.false(stepsAside([guest], [], 0));
-  t.false(stepsAside([guest, pinned], [guest], 30_000));
-  t.true(stepsAside([guest, pinned], [guest], 30_001));
+  t.true(stepsAside([guest, stopped, onLocalDisk], [guest], false));
+  t.false(stepsAside([guest], [], true));
+  t.false(stepsAside([guest, pinned], [guest], false));
+  t.true(stepsAside([guest, pinned], [guest], true));
 });

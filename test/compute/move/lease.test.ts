@@ -67,7 +67,7 @@ const hold = async () => {
   const fabric = { fence: async (ports, forMs) => void scene.fences.push([ports, scene.nowMs() + forMs]) };
   scene.start = () =>
     startLeaseHolder(
-      { ...scene, hypervisor, fabric, isSteppingAside: () => scene.isSick },
+      { ...scene, holder: 'here', hypervisor, fabric, isSteppingAside: () => scene.isSick },
       'a',
       () => scene.regained++,
     );
@@ -208,6 +208,66 @@ test('lease holder: a host that steps aside neither renews nor parks, and starts
   t.is(scene.holder.frozenCount(), 1);
   await Promise.all([scene.holder.stop(), scene.pass(10)]);
   t.is(scene.lease.renewals, renewals);
+});
+
+for (const { title, holder, isRevoked = false, waitsSeconds } of [
+  { title: 'another machine waits as long as a watcher', holder: 'there', waitsSeconds: 20 },
+  {
+    title: 'another machine takes a revoked lease at once',
+    holder: 'there',
+    isRevoked: true,
+    waitsSeconds: 0,
+  },
+  { title: 'a machine that has rebooted goes on at once', holder: 'here', waitsSeconds: 0 },
+  { title: 'so does one whose earlier release has named no holder', holder: undefined, waitsSeconds: 0 },
+])
+  test(`lease holder: ${title}`, async (t) => {
+    const scene = await hold();
+    await scene.holder.unguard('machine');
+    await scene.holder.stop();
+    scene.permits = { term: 0, untilMs: 0, machines: {} };
+    scene.lease = { ...scene.lease, holder, isRevoked };
+    const next = scene.start();
+    if (waitsSeconds > 0) {
+      await t.throwsAsync(next.confirm(), { code: 'BUSY', message: /another machine, at there/ });
+      await scene.pass(waitsSeconds - 0.1);
+      await t.throwsAsync(next.hold(), { code: 'BUSY' });
+      await scene.pass(3);
+      t.is(scene.regained, 1);
+    }
+    t.is(await next.hold(), holder === 'there' ? 2 : 1);
+    t.is(scene.lease.holder, 'here');
+  });
+
+test('lease holder: permits from before another machine had the lease are overtaken', async (t) => {
+  const scene = await hold();
+  scene.lease = { ...scene.lease, isRevoked: true };
+  await scene.pass(3);
+  t.false(scene.holder.isOvertaken('machine'));
+  scene.lease = { ...scene.lease, term: 3, holder: 'there' };
+  await scene.pass(25);
+  t.is(scene.permits.term, 4);
+  t.true(scene.holder.isOvertaken('machine'));
+});
+
+test('lease holder: a withheld permit runs out as a lease does, and comes back only when it is lifted', async (t) => {
+  const scene = await hold();
+  await scene.holder.guard('other', 1);
+  void scene.holder.withhold('machine', undefined, async () => (scene.fencedMs = scene.nowMs()));
+  scene.holder.lift('machine');
+  await scene.pass(30);
+  t.deepEqual([scene.fencedMs, scene.permits.machines], [20 * secondMs, { machine: 0, other: 1 }]);
+  await t.throwsAsync(scene.holder.guard('machine', 1), { code: 'BUSY' });
+  scene.holder.lift('machine');
+  await t.notThrowsAsync(scene.holder.guard('machine', 1));
+});
+
+test('lease holder: a machine with a new address keeps the lease of its guests', async (t) => {
+  const scene = await hold();
+  scene.lease = { ...scene.lease, holder: 'its old address' };
+  await scene.pass(30);
+  t.like(scene.lease, { term: 1, holder: 'here' });
+  t.is(scene.holder.frozenCount(), 0);
 });
 
 for (const [part, call] of [

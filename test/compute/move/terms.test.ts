@@ -16,7 +16,11 @@ test('terms: a machine gets the permit of a new term only once its record names 
     records,
     disks: { exports: () => [] },
     hypervisor: { definition: async () => undefined },
-    lease: { hold: async () => 2, guard: async (_id, term) => void permits.push(term) },
+    lease: {
+      hold: async () => 2,
+      isOvertaken: () => false,
+      guard: async (_id, term) => void permits.push(term),
+    },
   };
   await store({ ...server, host: 'b', epoch: server.epoch + 1 });
   t.is(await checkCopy(parts, server), 'changed');

@@ -29,6 +29,7 @@ import { checkNoFallback } from './laws/encrypted.ts';
 import { checkOpens } from './laws/unlock.ts';
 import { simMirror } from './mirror.ts';
 import { certificate } from './process.ts';
+import { programsFor } from './programs.ts';
 import { simFetch } from './provider.ts';
 import { readImageChunks, simFiles, simStore } from './storage.ts';
 import { simTargets } from './target.ts';
@@ -38,8 +39,18 @@ import { simWireguard } from './wireguard.ts';
 export const socketOf = (machineId: string, diskId: string): string =>
   `/machines/${machineId}/${diskId}.sock`;
 
-const announce = async (box: Box, program: string) => {
-  for (const watch of box.cloud.onProgram) await watch(program, box);
+const announce = async (box: Box, what: string) => {
+  for (const watch of box.cloud.onProgram)
+    for (const program of programsFor[what] ?? [what]) await watch(program, box);
+};
+
+/** As if it had just ended. The agent does not wait for it, and learns of a failure only by looking. */
+const startGuard = async (host: Host, box: Box) => {
+  const started = announce(box, 'guard').then(
+    () => true,
+    () => false,
+  );
+  box.machines.isUnguarded = !(await Promise.race([started, pause(host, 100)]));
 };
 
 const openDiskProcesses = (host: Host, box: Box, { log, chance }) => {
@@ -100,7 +111,10 @@ const openHypervisor = (host: Host, box: Box, fabric) => {
     }
   };
   qemu.checkPrograms = async () => {
-    for (const program of ['qemu', 'qemu-img']) await announce(box, program);
+    if (box.machines.isUnguarded && Object.keys(qemu.guard.permits().machines).length > 0)
+      throw new Error('the guard does not run');
+    for (const watch of box.cloud.onProgram)
+      for (const program of ['qemu', 'qemu-img']) await watch(program, box);
   };
   qemu.tryStart = async () => {
     for (const step of ['define', 'running']) await qemu.onStep(step, 'trial');
@@ -110,6 +124,8 @@ const openHypervisor = (host: Host, box: Box, fabric) => {
     if (box.ailments.isRunFull && Object.keys(permits.machines).length > 0)
       throw systemError('ENOSPC', 'permits');
     await setPermits(permits);
+    if (box.cloud.onProgram.length > 0 && Object.keys(permits.machines).length > 0)
+      void startGuard(host, box);
   };
   const { define, setPower } = qemu;
   qemu.define = (spec, signal) => {
@@ -142,6 +158,7 @@ export const simMachine = (well: Host, box: Box): Machine => {
     cpuCount: () => 32,
     cpuModel: () => 'Simulated',
     kernel: () => '6.1',
+    hardwareId: () => box.name,
     memoryBytes: () => 128 * GiB,
     loadAverages: () => [0, 0, 0],
     uptimeMs: box.uptimeMs,
@@ -152,7 +169,9 @@ export const simMachine = (well: Host, box: Box): Machine => {
     await announce(box, name);
   };
   if (!host.shared.has('kernel')) host.shared.set('kernel', { onPlan: () => checkNoFallback(box) });
-  const network = fakeNetwork(files, box.address, host.shared.get('kernel'), startProgram);
+  const network = fakeNetwork(files, box.address, host.shared.get('kernel'), startProgram, (what) =>
+    announce(box, what),
+  );
   const digest = (password) => `$argon2id$${hash('sha256', password)}`;
   return {
     files,

@@ -1,9 +1,13 @@
 /** What the sweep's laws leave open: who is blamed, what the errors say, and that other guests are left alone. */
 import test from 'ava';
+import { openDrivers } from '../../../../agent/hypervisor/registry.ts';
 import { ShoalError } from '../../../../proto/error.ts';
 import { secondMs } from '../../../../proto/units.ts';
+import { fakeHypervisor } from '../../../fake/hypervisor.ts';
 import { check } from '../cloud.ts';
 import { runsOn } from '../guests.ts';
+import { admin } from '../site.ts';
+import { compute, must } from '../tenants.ts';
 import { hostOf } from '../workload/servers.ts';
 import { simulate } from './run.ts';
 import { openSeam } from './seams.ts';
@@ -241,6 +245,85 @@ story(
     t.is((await show(stopped)).status, 'SHUTOFF');
   },
   (cloud) => openSeam(cloud, 'a1', 'programs.run', 'fails'),
+);
+
+story(
+  'a sick one whose steps hang gives a guest away, and freezes no other',
+  async (t, { cloud, prepared, victim, own, create, untilRuns, until }) => {
+    const pinned = await create({ host: victim.name, metadata: { 'shoal:failover': 'false' } });
+    void cloud.spawn(keepRunning(cloud, victim, pinned));
+    prepared.hang = { id: own, ...Promise.withResolvers() };
+    await until('no step hangs', () => prepared.hang.isMet);
+    prepared.seam.break();
+    await until('the server stays', () => ![victim, undefined].includes(hostOf(cloud, own)), 90 * secondMs);
+    t.not(await untilRuns(own), victim);
+    // The step goes on with the record that it has read, in which the server is still here.
+    prepared.seam.repair();
+    await cloud.sleep(20 * secondMs);
+    prepared.hang.resolve();
+    await until('its machine stays', () => !victim.machines.has(own));
+    await cloud.site.untilGreen();
+  },
+  (cloud) => {
+    const held = { seam: openSeam(cloud, 'a1', 'programs.run', 'fails') };
+    cloud.onHypervisor.push((qemu, box) => {
+      const { definition } = qemu;
+      // As a read from a hung disk.
+      qemu.definition = async (id) => {
+        const isStep = /copy-check/.test(new Error().stack);
+        if (box.name === 'a1' && id === held.hang?.id && isStep)
+          await Object.assign(held.hang, { isMet: true }).promise;
+        return definition(id);
+      };
+    });
+    return held;
+  },
+);
+
+story(
+  'one that cannot start containers is named, passes them on, takes other servers, and recovers',
+  async (t, { cloud, prepared, victim, create, request, untilStatus, untilFound }) => {
+    const image = { name: 'root', disk_format: 'raw', container_format: 'bare', hypervisor_type: 'lxc' };
+    const { id: imageRef } = await must(cloud, 'POST', '/image/v2/images', image);
+    const headers = { 'content-type': 'application/octet-stream' };
+    await cloud.site.call(admin, 'PUT', `/image/v2/images/${imageRef}/file`, 'files', { headers });
+    await must(cloud, 'POST', `${compute}/flavors`, {
+      flavor: { id: 'plain', name: 'plain', ram: 64, vcpus: 1, disk: 1 },
+    });
+    const hostFor = async (fields) =>
+      (await untilStatus(await request({ imageRef, flavorRef: 'plain', ...fields }), 'ACTIVE'))[
+        'OS-EXT-SRV-ATTR:host'
+      ];
+    prepared.add(victim.name);
+    t.not(await hostFor({}), victim.name);
+    t.regex((await untilFound('HOST_SICK')).text, /cannot start servers with lxc: lxc-start is broken/);
+    await create({ host: victim.name });
+    prepared.clear();
+    await cloud.site.untilGreen();
+    t.is(await hostFor({ host: victim.name }), victim.name);
+  },
+  (cloud) => {
+    const broken = new Set();
+    cloud.onMachine.push(({ hypervisor }, box) => {
+      const { openDrivers: openQemu } = hypervisor;
+      hypervisor.openDrivers = async (parts, settings) => {
+        const tryStart = async () => {
+          if (broken.has(box.name)) throw new ShoalError('INTERNAL', 'lxc-start is broken');
+        };
+        const fake = fakeHypervisor(new Map(), parts.fabric, {
+          soon: (work) => parts.runtime.timers.after(0, work),
+        });
+        const lxc = Object.assign(fake, {
+          name: 'lxc',
+          tryStart,
+          onStep: (step) => step === 'running' && tryStart(),
+        });
+        const qemu = (await openQemu(parts, settings)).hypervisor.drivers.get('qemu');
+        return openDrivers(parts, { ...settings, drivers: { qemu, lxc } });
+      };
+    });
+    return broken;
+  },
 );
 
 story('a server that was given up after crashes is named until it is stopped', async (t, scene) => {
