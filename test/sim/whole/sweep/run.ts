@@ -16,18 +16,40 @@ export const simulate = async (direct: (cloud: Cloud) => Promise<void>, seed = 1
     )
   ).violation;
 
-/** From a run without a fault, so that a new member or program needs no entry anywhere. */
-export const listSeams = async (): Promise<string[]> => {
-  const names = new Set<string>();
-  const violation = await simulate(async (cloud) => {
-    collectSeams(cloud, names);
-    await (await openTrio(cloud)).events['live migration']();
-  });
-  if (violation) throw new Error(violation);
-  return [...names];
+const usualEvents = ['create', 'live migration', 'failover'];
+
+/** The events, and then a restart of the agent if that is asked for. */
+const play = async (cloud: Cloud, trio, events, restarts) => {
+  // They outlive the agent, and would never be started again.
+  diskProcessesOf(cloud.world, trio.victim.node).kill();
+  for (const event of events) {
+    cloud.world.tell('event', event);
+    await trio.events[event]();
+    await trio.untilAllRun();
+  }
+  if (!restarts) return;
+  trio.victim.killAgent();
+  await cloud.sleep(20 * secondMs);
+  await trio.untilAllRun();
 };
 
-/** The events, then a restart of the agent if that is asked for, and in the end the repair. */
+/** From a run without a fault, so that a new member or program needs no entry anywhere. `unused` are those that its events never call. */
+export const listSeams = async (): Promise<{ used: string[]; unused: string[] }> => {
+  let seams: ReturnType<typeof collectSeams>;
+  const violation = await simulate(async (cloud) => {
+    seams = collectSeams(cloud, victimName);
+    const trio = await openTrio(cloud);
+    seams.used.clear();
+    await play(cloud, trio, usualEvents, true);
+  });
+  if (violation) throw new Error(violation);
+  const { used = [], unused = [] } = Object.groupBy(seams.names, (name) =>
+    seams.used.has(name) ? 'used' : 'unused',
+  );
+  return { used, unused };
+};
+
+/** In the end the seam is repaired. */
 export const sweepSeam = async (
   name: string,
   mode: Mode,
@@ -39,23 +61,32 @@ export const sweepSeam = async (
     const trio = await openTrio(cloud);
     const { victim } = trio;
     seam.break();
-    // They outlive the agent, and would never be started again.
-    diskProcessesOf(cloud.world, victim.node).kill();
-    for (const event of events) {
-      cloud.world.tell('event', event);
-      await trio.events[event]();
-      await trio.untilAllRun();
-    }
-    if (restarts) {
-      victim.killAgent();
-      await cloud.sleep(20 * secondMs);
-      await trio.untilAllRun();
-    }
+    await play(cloud, trio, events, restarts);
     seam.repair();
     // What an agent finds only as it starts needs another start. All else must pass by itself.
     if (restarts) victim.killAgent();
     await cloud.site.untilGreen();
     await trio.untilAllRun();
   };
-  return { violation: await simulate(direct, seed, options), wasAwaited: seam.wasAwaited };
+  return {
+    violation: await simulate(direct, seed, options),
+    wasAwaited: seam.wasAwaited,
+    wasMet: seam.wasMet,
+  };
+};
+
+/** Declares one test for each seam. */
+export const sweepAll = (test, seams: readonly string[]): void => {
+  for (const [index, name] of seams.entries())
+    test.serial(`sweep: servers run although ${name} fails or hangs on one host`, async (t) => {
+      // Only the first event meets a host that does not know of its fault, so the seams begin with different ones.
+      const first = index % usualEvents.length;
+      const events = [...usualEvents.slice(first), ...usualEvents.slice(0, first)];
+      const plan = { events, restarts: true, seed: 1 + index };
+      const { violation, wasAwaited, wasMet } = await sweepSeam(name, 'fails', plan);
+      t.is(violation, undefined);
+      t.true(wasMet, 'no call has met the fault');
+      // Otherwise the run would be the same again.
+      if (wasAwaited) t.is((await sweepSeam(name, 'hangs', plan)).violation, undefined);
+    });
 };

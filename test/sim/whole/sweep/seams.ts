@@ -23,10 +23,22 @@ const membersOf = (part, prefix = '', seen = new Set()) =>
     return isPlain(value) && !seen.has(value) ? membersOf(value, `${prefix}${key}.`, seen.add(value)) : [];
   });
 
-/** Adds the name of each seam that these agents have or use. Call it before they start. */
-export const collectSeams = (cloud: Cloud, names: Set<string>): void => {
-  cloud.onMachine.push((machine) => membersOf(machine).map(({ name }) => names.add(name)));
-  cloud.onProgram.push((program) => void names.add(`program ${program}`));
+/** Notes each seam that these agents have or use, and those that one of them has used. Call it before they start. */
+export const collectSeams = (cloud: Cloud, hostName: string) => {
+  const [names, used] = [new Set<string>(), new Set<string>()];
+  cloud.onMachine.push((machine, box) => {
+    for (const { name, part, key } of membersOf(machine)) {
+      names.add(name);
+      if (box.name !== hostName) continue;
+      const apply = (call, self, given) => used.add(name) && call.apply(self, given);
+      part[key] = new Proxy(part[key], { apply });
+    }
+  });
+  cloud.onProgram.push((program, box) => {
+    names.add(`program ${program}`);
+    if (box.name === hostName) used.add(`program ${program}`);
+  });
+  return { names, used };
 };
 
 /**
@@ -39,6 +51,8 @@ export const openSeam = (cloud: Cloud, hostName: string, name: string, mode: Mod
     isBroken: false,
     /** Whether a call that could hang has met the fault. */
     wasAwaited: false,
+    /** Whether any call has. A run in which none has proves nothing. */
+    wasMet: false,
     break() {
       seam.isBroken = true;
       openedFaults[name]?.(cloud.boxes.find((box) => box.name === hostName));
@@ -49,12 +63,13 @@ export const openSeam = (cloud: Cloud, hostName: string, name: string, mode: Mod
     },
   };
   const failure = () => {
+    seam.wasMet = true;
     const cause = systemError('EIO', `${name} is broken`);
     return name.startsWith('peers.') ? new ShoalError('UNREACHABLE', cause.message, { cause }) : cause;
   };
   const strike = (box: Box) =>
     new Promise((_resolve, reject) => {
-      seam.wasAwaited = true;
+      seam.wasAwaited = seam.wasMet = true;
       const { program } = box.node;
       // An agent that has ended hears nothing more.
       const end = () => box.node.program === program && reject(failure());

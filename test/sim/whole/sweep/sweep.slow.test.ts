@@ -1,33 +1,54 @@
-/** Every seam below an agent breaks in turn, on one host of three. See docs/design/simulator.md. */
+/** Every member of `Machine` breaks in turn, on one host of three. See docs/design/simulator.md. */
 import test from 'ava';
-import { listSeams, sweepSeam } from './run.ts';
-import { eventNames } from './trio.ts';
+import { listSeams, sweepAll } from './run.ts';
 
-const seams = await listSeams();
+/** The seams that no event of the sweep calls, by reason. */
+const uncalled = {
+  'Settings, certificates, upgrades and their files': [
+    ...[
+      'files.sizeOf',
+      'files.stream',
+      'files.rewrite',
+      'files.replaceText',
+      'files.realPath',
+      'files.remove',
+    ],
+    ...['programs.issueCertificate', 'program the issuer'],
+  ],
+  "A host's details and the room on its disks, for an operator": [
+    'gauges.cpuModel',
+    'gauges.kernel',
+    'files.poolOf',
+    'store.spaceOf',
+  ],
+  'Joining, and the loss of all rows': ['peers.openJoinDialer', 'store.setRowsAside'],
+  'Servers outside the cluster, which a start does not need': [
+    'targets.isOnOwnDisk',
+    'targets.openStore',
+    'openLdap',
+    'download',
+    'openFetch',
+    'deliverSyslog',
+  ],
+  "A volume's export to the host": ['listeners.checkSocketPath'],
+  'The LAN, the one address and the encrypted overlay, whose faults `named` and `encrypted` have': [
+    ...['listeners.findLan', 'listeners.relayPeers', 'network.hasCarrier', 'network.isDroppedOnBridge'],
+    ...['network.firstToAnswer', 'network.wireguardRefusal'],
+  ],
+  'Devices, whose servers neither move nor fail over': [
+    'hypervisor.buses.find',
+    'hypervisor.buses.tryReset',
+    'hypervisor.buses.giveBack',
+  ],
+};
 
-test('sweep: it finds members at every depth, and the programs', (t) => {
-  for (const name of ['download', 'files.write', 'hypervisor.buses.find', 'program qemu', 'program nft'])
-    t.true(seams.includes(name), name);
+const { used, unused } = await listSeams();
+
+test('sweep: each seam is called by its events, or listed with a reason', (t) => {
+  t.deepEqual(unused.toSorted(), Object.values(uncalled).flat().sort());
 });
 
-for (const [index, name] of seams.entries())
-  test.serial(`sweep: servers run although ${name} fails or hangs on one host`, async (t) => {
-    // Only the first event meets a host that does not know of its fault, so the seams begin with different ones.
-    const all = ['create', 'live migration', 'failover'];
-    const events = [...all.slice(index % all.length), ...all.slice(0, index % all.length)];
-    const plan = { events, restarts: true, seed: 1 + index };
-    const { violation, wasAwaited } = await sweepSeam(name, 'fails', plan);
-    t.is(violation, undefined);
-    // Otherwise the run would be the same again.
-    if (wasAwaited) t.is((await sweepSeam(name, 'hangs', plan)).violation, undefined);
-  });
-
-for (const name of ['program qemu', 'program nft', 'program disk process'])
-  for (const event of eventNames)
-    test.serial(
-      `sweep: "${event}" finds that ${name} is broken, and the host recovers by itself`,
-      async (t) => {
-        for (const mode of ['fails', 'hangs'] as const)
-          t.is((await sweepSeam(name, mode, { events: [event] })).violation, undefined, mode);
-      },
-    );
+sweepAll(
+  test,
+  used.filter((name) => !name.startsWith('program ')),
+);
