@@ -1,7 +1,7 @@
 /** The life of haproxy's processes, and the monitors. `haproxy.test.ts` has the configuration. */
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
-import { existsSync, readdirSync, readFileSync, readlinkSync, statSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, readlinkSync, rmSync, statSync } from 'node:fs';
 import { Agent } from 'node:http';
 import { createServer as createHttpsServer } from 'node:https';
 import { createServer } from 'node:net';
@@ -9,7 +9,8 @@ import ava from 'ava';
 import { balancerMembersMax } from '../../../agent/balancer/resources/parts.ts';
 import { recordedGroups } from '../../../agent/base/cgroup.ts';
 import { commandEnv } from '../../../agent/base/command.ts';
-import { memoryBytesMax, privateBytesOf } from '../../../agent/fabric/balancer/haproxy/process.ts';
+import { haproxyFiles } from '../../../agent/fabric/balancer/haproxy/config.ts';
+import { fileOf, memoryBytesMax, privateBytesOf } from '../../../agent/fabric/balancer/haproxy/process.ts';
 import { listenersMax, poolMembersMax } from '../../../proto/rest/load-balancer/bodies.ts';
 import { lacking, skipIf } from '../../skip.ts';
 import { until } from '../../until.ts';
@@ -234,6 +235,24 @@ test('a killed haproxy is started again, also if it died while no agent ran', as
   t.is((await rig.proxies.statistics(rig.id))[front.id].totalConnections, 3);
   await rig.apply([front], [web], { adminStateUp: false });
   t.deepEqual(rig.pids(), []);
+});
+
+test('an agent that finds no pid file adopts the newest haproxy, and starts no other', async (t) => {
+  const rig = await openRig(t);
+  const echoes = pool([await rig.serve(echo())], tcp);
+  const listeners = [listener(80, echoes, tcp)];
+  await rig.apply(listeners, [echoes]);
+  const old = await rig.connect(80);
+  t.is(await old.say('a'), 'a');
+  await rig.apply([...listeners, listener(81, echoes, tcp)], [echoes]);
+  const pids = rig.pids();
+  t.is(pids.length, 2);
+  await rig.restartAgent(() => rmSync(fileOf(rig.site, haproxyFiles.pid)));
+  const fresh = await rig.connect(81);
+  t.deepEqual(
+    [rig.report().problem, rig.pids(), await old.say('b'), await fresh.say('c')],
+    [null, pids, 'b', 'c'],
+  );
 });
 
 test('a change that cannot be applied is reported, leaves the old process serving, and is tried again', async (t) => {
