@@ -2,8 +2,9 @@
 import { liveRows } from '../../whole/laws/tidy.ts';
 import { network } from '../../whole/tenants.ts';
 import { hostOf } from '../../whole/workload/servers.ts';
-import { hostField } from '../areas/server-states.ts';
+import { ephemeralField, hostField } from '../areas/server-states.ts';
 import { differs, idsOf } from '../compare.ts';
+import { blank } from '../disks.ts';
 import { eventually } from '../observer.ts';
 import type { Episode } from './scene.ts';
 import { openWorkshop } from './workshop.ts';
@@ -181,15 +182,29 @@ export const serverLists: Episode = async (scene) => {
 /** No disk, and no record of a server or volume, outlasts what it belonged to. */
 export const leftovers: Episode = async (scene) => {
   const { turn } = scene;
-  const { nova, cinder, operator, boot, act, addVolume, attach, until, remove } = openWorkshop(scene);
+  const { nova, cinder, operator, boot, act, addVolume, attach, until, visit, remove } = openWorkshop(scene);
   const count = () =>
     Object.entries(liveRows(turn.cloud.site)).filter(([table]) =>
       /^wide:(disk|server(-boot|-by-host|-index)?)$/.test(table),
     );
   const before = Object.fromEntries(count());
   const imageRef = turn.cloud.imageId;
-  const flavor = await operator.make('flavors', { name: scene.name(), ram: 128, vcpus: 1, disk: 2, swap: 8 });
-  const [server, disk] = [await boot(), await addVolume()];
+  const flavors = [];
+  for (const more of [{ disk: 1 }, { disk: 2, swap: 8 }]) {
+    flavors.push(
+      await operator.make('flavors', {
+        name: scene.name(),
+        ram: 128,
+        vcpus: 1,
+        [ephemeralField]: 1,
+        ...more,
+      }),
+    );
+    await operator.ok(`POST ${flavors.at(-1).$url}/os-extra_specs`, {
+      extra_specs: { 'shoal:root_disk': 'replicated' },
+    });
+  }
+  const [server, disk] = [await boot({ flavorRef: flavors[0].id }), await addVolume()];
   await cinder.ok(`POST volumes/${disk.id}/action`, { 'os-reimage': { image_id: imageRef } });
   await until('volume', disk.id, { status: 'available', bootable: 'true' });
   const clone = await addVolume({ source_volid: disk.id });
@@ -197,13 +212,18 @@ export const leftovers: Episode = async (scene) => {
   await attach(server, { ...disk, $data: undefined });
   await act(server, { rescue: {} }, { status: 'RESCUE' });
   await act(server, { unrescue: null }, { status: 'ACTIVE' });
-  await act(server, { rebuild: { imageRef } }, { status: 'ACTIVE' });
-  await act(server, { resize: { flavorRef: flavor.id } }, { status: 'VERIFY_RESIZE' });
+  for (const preserve_ephemeral of [true, false]) {
+    await visit(server);
+    await act(server, { rebuild: { imageRef, preserve_ephemeral } }, { status: 'ACTIVE' });
+    await visit(Object.assign(server, { $data: { later: '' } }, !preserve_ephemeral && { $scratch: blank }));
+  }
+  await act(server, { resize: { flavorRef: flavors[1].id } }, { status: 'VERIFY_RESIZE' });
   await act(server, { [turn.flag() ? 'confirmResize' : 'revertResize']: null }, { status: 'ACTIVE' });
+  await visit(server);
   if (turn.flag()) await act(server, { shelve: null }, shelved);
   await remove(server, { ...snapshot, $kind: 'snapshot' }, disk, clone);
   await nova.has('GET images?name=x-shelved', { images: [] }, at(35));
-  await operator.ok(`DELETE ${flavor.$url}`);
+  for (const { $url } of flavors) await operator.ok(`DELETE ${$url}`);
   await eventually(turn, () => {
     const grown = count().filter(([table, rows]) => rows > (before[table] ?? 0));
     return grown.length > 0 && `rows are left: ${grown}, after ${JSON.stringify(before)}`;
