@@ -4,9 +4,9 @@ import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { chromium } from 'playwright-core';
+import { checkout } from '../docs/blocks.ts';
 import { takePorts } from '../ports.ts';
 import { patienceMs, until } from '../until.ts';
-import { checkout } from './stack.ts';
 
 export const startHorizon = async (directory, apiUrl, moreSettings = '') => {
   const example = readFileSync(join(checkout, 'docs/examples/horizon.py'), 'utf8');

@@ -2,10 +2,10 @@
 import { copyFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parse, stringify } from 'yaml';
+import { blocksIn, checkout, readPage } from '../docs/blocks.ts';
 import { run, shoalBin, startCloud } from '../e2e/cloud.ts';
 import { guestImage } from '../guest/guest.ts';
 
-export const checkout = join(import.meta.dirname, '../..');
 export const condaPrefix = process.env.CONDA_PREFIX ?? '';
 
 export const condaLacks = (program) =>
@@ -13,11 +13,10 @@ export const condaLacks = (program) =>
   `${program} is not in the active conda environment (see docs/guides/automation.md)`;
 
 /** The `sh` blocks of one section of the guide. */
-export const guideBlocks = (heading) => {
-  const sections = readFileSync(join(checkout, 'docs/guides/automation.md'), 'utf8').split(/^## /m);
-  const section = sections.find((text) => text.startsWith(heading));
-  return [...section.matchAll(/```sh\n(.*?)```/gs)].map(([, block]) => block);
-};
+export const guideBlocks = (heading) =>
+  blocksIn(readPage('docs/guides/automation.md')).flatMap((block) =>
+    block.heading === heading && block.language === 'sh' ? block.text : [],
+  );
 
 export const member = { username: 'nemo', password: 'anemone', project_name: 'reef' };
 

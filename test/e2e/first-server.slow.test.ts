@@ -1,16 +1,17 @@
 /** Runs the commands of docs/guides/first-server.md against a dev cluster with a real guest. */
-import { chmodSync, chownSync, copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { chmodSync, chownSync, copyFileSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
+import { checkout, textsOf } from '../docs/blocks.ts';
+import { openPage } from '../docs/outputs.ts';
 import { guestImage } from '../guest/guest.ts';
 import { takePorts } from '../ports.ts';
 import { lacking, skipIf } from '../skip.ts';
 import { run } from './cloud.ts';
 
-const checkout = join(import.meta.dirname, '../..');
-const guide = readFileSync(join(checkout, 'docs/guides/first-server.md'), 'utf8');
-const [, launchCommands, laterCommands] = [...guide.matchAll(/```sh\n(.*?)```/gs)].map(([, block]) => block);
+const page = 'docs/guides/first-server.md';
+const [, launchCommands, laterCommands] = textsOf(page, 'sh');
 const isRoot = process.getuid() === 0;
 const nobody = 65534;
 const missing = lacking('qemu-system-x86', 'openssh-client');
@@ -39,7 +40,7 @@ const openShell = async (t, dropsRoot) => {
     const { status, out, err } = dropsRoot
       ? await run('unshare', ['--mount', 'sh', '-ec', asNobody, checkout, script], env, home)
       : await run('bash', ['-ec', script], env, home);
-    if (status !== 0) throw new Error(`${commands} ended with ${status}: ${err}`);
+    if (status !== 0) throw new Error(`${commands} ended with ${status}: ${out}${err}`);
     return out.trim();
   };
   t.teardown(async () => {
@@ -52,7 +53,11 @@ const openShell = async (t, dropsRoot) => {
 
 const followGuide = async (t, dropsRoot, addressTypes) => {
   const sh = await openShell(t, dropsRoot);
-  t.is((await sh(launchCommands)).split('\n').at(-1), 'dory');
+  // The page shows what `launch` prints as root.
+  const guide = isRoot && !dropsRoot && openPage(t, page);
+  const inRootsHome = async (commands) => (await sh(commands)).replace(/\S+\/shoal-first-\w+/g, '/root');
+  const launched = await (guide ? guide.watch(inRootsHome)(guide.blocks[1]) : sh(launchCommands));
+  t.is(launched.split('\n').at(-1), 'dory');
   t.is(await sh("echo piped | shoal server ssh dory -- 'cat; exit 7' || echo $?"), 'piped\n7');
   const addresses = Object.values(
     JSON.parse(await sh('shoal server show dory --output json')).addresses,

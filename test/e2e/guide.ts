@@ -1,12 +1,5 @@
-/** Reads the code blocks of a guide, and runs them as its reader would. */
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
+/** Runs the commands of a guide as its reader would. */
 import { run, shoalBin } from './cloud.ts';
-
-export const readGuide = (name) => readFileSync(join(import.meta.dirname, '../../docs/guides', name), 'utf8');
-
-export const blocksOf = (guide, language) =>
-  [...guide.matchAll(new RegExp(`\`\`\`${language}\\n(.*?)\`\`\``, 'gs'))].map(([, block]) => block);
 
 /** A function that runs a script in which `shoal` is this checkout's. It resolves with the output, and rejects if a command fails. */
 export const openShell = (env, directory) => async (commands) => {

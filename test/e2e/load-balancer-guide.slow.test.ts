@@ -2,14 +2,15 @@
 import { join } from 'node:path';
 import test from 'ava';
 import { addMember } from '../automation/stack.ts';
+import { textsOf } from '../docs/blocks.ts';
 import { notIsolated } from '../fabric/box.ts';
 import { guestImage } from '../guest/guest.ts';
 import { lacking, skipIf } from '../skip.ts';
 import { clientsMissing, qemuMissing, startCloud } from './cloud.ts';
-import { blocksOf, openShell, readGuide } from './guide.ts';
+import { openShell } from './guide.ts';
 import { spreadsOver } from './web.ts';
 
-const [servers, create, show, members, other, remove] = blocksOf(readGuide('load-balancers.md'), 'sh');
+const [servers, create, show, members, other, remove] = textsOf('docs/guides/load-balancers.md', 'sh');
 const missing = lacking('haproxy', 'jq', 'curl', 'python3-octaviaclient');
 
 skipIf(test, notIsolated() || qemuMissing() || clientsMissing() || missing)(

@@ -1,14 +1,10 @@
 /** Runs the README's quick start, in which a real guest fails over after its host's power is cut. */
-import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
+import { openPage } from '../docs/outputs.ts';
 import { skipIf } from '../skip.ts';
 import { until } from '../until.ts';
 import { qemuMissing, run, shoalBin, startCloud } from './cloud.ts';
-
-const [, launch, killAgent, cutPower] = [
-  ...readFileSync('README.md', 'utf8').matchAll(/```sh\n(.*?)```/gs),
-].map(([, block]) => block);
 
 /** The README's commands find the dev cluster in the checkout. This one is elsewhere. */
 const prologue = `exec </dev/null
@@ -17,6 +13,8 @@ shoal() { [ "$1" != dev ] || set -- "$@" --data "$data"; "$node" "$bin" "$@"; }`
 skipIf(test, qemuMissing() || (process.getuid() !== 0 && 'it needs root'))(
   'quick start: a server whose host loses power runs on another host, with the file that it had synced',
   async (t) => {
+    const readme = openPage(t, 'README.md');
+    const [, launch, killAgent, cutPower, lookAgain] = readme.blocks;
     const cloud = await startCloud(3);
     t.teardown(cloud.stop);
     const env = {
@@ -27,11 +25,11 @@ skipIf(test, qemuMissing() || (process.getuid() !== 0 && 'it needs root'))(
       node: process.execPath,
       bin: shoalBin,
     };
-    const sh = async (commands) => {
+    const sh = readme.watch(async (commands) => {
       const { status, out, err } = await run('bash', ['-ec', `${prologue}\n${commands}`], env);
-      if (status !== 0) throw new Error(`${commands} ended with ${status}: ${err}`);
+      if (status !== 0) throw new Error(`${commands} ended with ${status}: ${out}${err}`);
       return out;
-    };
+    });
     const hostOfServer = async () =>
       JSON.parse(await sh('shoal server show dory --output json'))['OS-EXT-SRV-ATTR:host'];
     const untilGreen = () =>
@@ -41,8 +39,10 @@ skipIf(test, qemuMissing() || (process.getuid() !== 0 && 'it needs root'))(
     t.regex(await sh(killAgent), /os-release/);
     await untilGreen();
     const before = await hostOfServer();
-    t.regex(await sh(cutPower), /^just keep swimming$/m);
+    await sh(cutPower);
+    t.regex(await readme.settle('Quick start', () => sh(lookAgain)), /^just keep swimming$/m);
     t.not(await hostOfServer(), before);
+    await sh(`shoal dev start ${before}`);
     await untilGreen();
   },
 );

@@ -1,13 +1,10 @@
 /** Runs the commands of docs/guides/team.md against a dev cluster. */
-import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
+import { textsOf } from '../docs/blocks.ts';
 import { run, shoalBin, startCloud } from './cloud.ts';
 
-const guide = readFileSync('docs/guides/team.md', 'utf8');
-const [project, people, staff, login, leave] = [...guide.matchAll(/```sh\n(.*?)```/gs)].map(
-  ([, block]) => block,
-);
+const [project, people, staff, login, leave] = textsOf('docs/guides/team.md', 'sh');
 
 test('team guide: a member works within the quotas, a reader only looks, and a deleted user is out', async (t) => {
   const cloud = await startCloud(1);

@@ -8,16 +8,15 @@ import test from 'ava';
 import { parse } from 'yaml';
 import { build, sourceRoot } from '../../cli/packaging/build.ts';
 import { addMember } from '../automation/stack.ts';
+import { textsOf } from '../docs/blocks.ts';
 import { run, shoalBin, startCloud } from '../e2e/cloud.ts';
 import { lacking, skipIf } from '../skip.ts';
 import { until } from '../until.ts';
 import { qcow2 } from './disks.ts';
 import { serveWeb } from './web.ts';
 
-const guide = readFileSync(join(sourceRoot, 'docs/guides/images.md'), 'utf8');
-const [upload, resume, fromUrl, fromObject, share, stores, program] = [
-  ...guide.matchAll(/```\w+\n(.*?)```/gs),
-].map(([, block]) => block);
+const [upload, resume, fromUrl, fromObject, share, stores] = textsOf('docs/guides/images.md', 'sh');
+const [program] = textsOf('docs/guides/images.md', 'js');
 const debian = 'debian-12-genericcloud-amd64.qcow2';
 
 skipIf(test, lacking('python3-glanceclient', 'xz-utils'))('the images guide runs as written', async (t) => {

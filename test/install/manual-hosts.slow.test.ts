@@ -1,14 +1,14 @@
 /** The planned procedures of the operator's manual, one after the other on one cluster. */
 import test from 'ava';
 import { skipIf } from '../skip.ts';
-import { installCluster, openManual, proceduresOf } from './manual.ts';
+import { installCluster, openManual } from './manual.ts';
 
 const asRoot = skipIf(test, process.getuid() !== 0 && 'it needs root');
 const three = ['node1', 'node2', 'node3'];
 
 asRoot('manual: install, add, restart, drain, replace, change of address, move the data', async (t) => {
   const manual = await openManual(t);
-  const left = proceduresOf('hosts');
+  const left = new Set(manual.page('hosts').sections.keys());
   const follow = (heading) => {
     left.delete(heading);
     return manual.follow('hosts', heading);
@@ -16,7 +16,8 @@ asRoot('manual: install, add, restart, drain, replace, change of address, move t
   const hostOf = async (name) =>
     JSON.parse(await manual.on('node1', `shoal host show ${name} --output json`));
   await installCluster(manual);
-  t.regex(await follow('Look at the cluster'), /^green: 3 of 3/);
+  left.delete('Look at the cluster');
+  t.regex(await manual.look('hosts', 'Look at the cluster'), /^green: 3 of 3/);
 
   await follow('Add a host');
   t.true((await hostOf('node4')).partitions > 0);
@@ -56,5 +57,5 @@ asRoot('manual: install, add, restart, drain, replace, change of address, move t
   );
   t.regex(await manual.follow('monitoring', 'The audit journal'), /host\.remove/);
   await manual.check(['node1', 'node2', 'node5']);
-  t.deepEqual([...left.keys()], [], 'every procedure of the page has run');
+  t.deepEqual([...left], [], 'every procedure of the page has run');
 });

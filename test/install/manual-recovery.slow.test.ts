@@ -1,7 +1,7 @@
 /** The procedures of docs/operate/recovery.md, each after the failure that it is for, on one cluster. */
 import test from 'ava';
 import { skipIf } from '../skip.ts';
-import { installCluster, openManual, proceduresOf } from './manual.ts';
+import { installCluster, openManual } from './manual.ts';
 
 const asRoot = skipIf(test, process.getuid() !== 0 && 'it needs root');
 const three = ['node1', 'node2', 'node3'];
@@ -10,15 +10,18 @@ const killAgent = 'kill -9 $(cut -d" " -f1 /var/lib/shoal/agent.lock)';
 asRoot('manual: recover from a lost password, disk, data directory, host and majority', async (t) => {
   const manual = await openManual(t);
   const { on } = manual;
-  const left = proceduresOf('recovery');
+  const left = new Set(manual.page('recovery').sections.keys());
   const follow = (heading) => {
     left.delete(heading);
     return manual.follow('recovery', heading);
   };
   await installCluster(manual);
+  t.regex(await manual.look('monitoring', 'Green'), /^green/);
 
   await on('node3', killAgent);
   await manual.store('node1');
+  await (await manual.node('node1')).waitFor('shoal health | grep "node3 is dead"');
+  t.regex(await manual.look('monitoring', 'Yellow'), /^yellow/);
   await follow('A host is down');
 
   // Each is 300,000 bytes long.
@@ -52,7 +55,8 @@ asRoot('manual: recover from a lost password, disk, data directory, host and maj
   t.regex(await on('node3', 'OS_CLIENT_CONFIG_FILE=clouds.yaml shoal object list --cloud shoal'), /box/);
 
   await Promise.all([manual.destroy('node2'), manual.destroy('node3')]);
-  await (await manual.node('node1')).waitFor('shoal health | grep ^red');
+  await (await manual.node('node1')).waitFor('shoal health | grep -c "is dead" | grep 2');
+  t.regex(await manual.look('monitoring', 'Red'), /^red/);
   await follow('The majority is lost');
   await manual.store('node1');
   await manual.check(['node1']);
@@ -65,5 +69,5 @@ asRoot('manual: recover from a lost password, disk, data directory, host and maj
   await on('node4', 'rm clouds.yaml');
   await on('node4', 'shoal host remove --force node1; shoal health --wait; shoal admin reset-password');
   await manual.check(['node4']);
-  t.deepEqual([...left.keys()], [], 'every procedure of the page has run');
+  t.deepEqual([...left], [], 'every procedure of the page has run');
 });

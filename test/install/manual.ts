@@ -4,23 +4,14 @@ import { copyFileSync, globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, w
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { stage } from '../../cli/packaging/stage.ts';
+import { openPage } from '../docs/outputs.ts';
 import { startLan } from './lan.ts';
 
-/** The shell commands of each section of a page in docs/operate/, by heading. */
-export const proceduresOf = (page) =>
-  new Map(
-    readFileSync(`docs/operate/${page}.md`, 'utf8')
-      .split(/^#{1,2} (?!On )/m)
-      .map((section) => [
-        section.split('\n')[0],
-        [...section.matchAll(/^```sh\n(.*?)^```/gms)].map(([, commands]) => commands).join(''),
-      ])
-      .filter(([, commands]) => commands !== ''),
-  );
-
-/** Each machine has its own name, /var/lib, /mnt and /opt. Its commands start in a folder with the release. */
-const startNode = async (plugIn, work, name) => {
-  const home = mkdtempSync(join(work, `${name}-`));
+/**
+ * Each machine has its own name, /var/lib, /mnt and /opt, which are in `home`. All share /mnt/backups. Its commands
+ * start in a folder with the release.
+ */
+const startNode = async (plugIn, work, name, home = mkdtempSync(join(work, `${name}-`))) => {
   const path = `PATH=${home}/bin:${process.env.PATH}`;
   const machine = await plugIn(`192.0.2.${name.at(-1)}`, [
     path,
@@ -28,9 +19,11 @@ const startNode = async (plugIn, work, name) => {
     `BIN=${home}/bin`,
     `PREFIX=${home}/opt`,
   ]);
-  for (const folder of ['bin', 'lib', 'mnt']) mkdirSync(join(home, folder));
+  for (const folder of ['bin', 'lib', 'mnt/backups', '../backups'])
+    mkdirSync(join(home, folder), { recursive: true });
   copyFileSync(join(import.meta.dirname, 'systemctl'), join(home, 'bin/systemctl'));
-  await machine.sh(`hostname ${name}; mount --bind ~/lib /var/lib; mount --bind ~/mnt /mnt`);
+  await machine.sh(`hostname ${name}; mount --bind ~/lib /var/lib; mount --bind ~/mnt /mnt
+    mount --bind ${work}/backups /mnt/backups`);
   return { ...machine, home, sh: (commands) => machine.sh(`cd ${work}/release\n${commands}`) };
 };
 
@@ -51,29 +44,41 @@ export const openManual = async (t) => {
       t.log(file, readFileSync(join(work, file), 'utf8').slice(-1_000));
   });
   const objects = [];
+  const pages = new Map();
+  /** By its path from docs/operate/. */
+  const page = (name) => {
+    if (!pages.has(name)) pages.set(name, openPage(t, join('docs/operate', `${name}.md`)));
+    return pages.get(name);
+  };
   let token = '';
+
+  /**
+   * Runs a section, each part on the host that its comment names. `hosts` says who a comment such as "every other
+   * host" means. Returns what the commands printed.
+   */
+  const follow = async (name, heading, hosts = {}, adapt = (commands) => commands) => {
+    const { sections, watch } = page(name);
+    const printed = [];
+    for (const part of adapt(sections.get(heading)).split(/^(?=# On )/m)) {
+      const who = /^# On (.*)/.exec(part)?.[1] ?? 'any host';
+      const names = hosts[who] ?? [who === 'any host' ? 'node1' : who];
+      const runOn = (host) => watch((commands) => on(host, commands))(part.replace('TOKEN', token));
+      const outputs = await Promise.all(names.map(runOn));
+      if (outputs[0] && /shoal invite|--init/.test(part)) token = outputs[0].split(/\s/).at(-1);
+      printed.push(...outputs);
+    }
+    t.log(`${name}.md: ${heading}, at ${Math.round(process.uptime())} s`);
+    return printed.join('\n');
+  };
 
   return {
     work,
     node,
     on,
-    /**
-     * Runs a section, each part on the host that its comment names. `hosts` says who a comment such as "every other
-     * host" means. Returns what the commands printed.
-     */
-    async follow(page, heading, hosts = {}, adapt = (commands) => commands) {
-      const parts = adapt(proceduresOf(page).get(heading)).split(/^(?=# On )/m);
-      const printed = [];
-      for (const part of parts) {
-        const who = /^# On (.*)/.exec(part)?.[1] ?? 'any host';
-        const names = hosts[who] ?? [who === 'any host' ? 'node1' : who];
-        const outputs = await Promise.all(names.map((name) => on(name, part.replace('TOKEN', token))));
-        if (outputs[0] && /shoal invite|--init/.test(part)) token = outputs[0].split(/\s/).at(-1);
-        printed.push(...outputs);
-      }
-      t.log(`${page}.md: ${heading}, at ${Math.round(process.uptime())} s`);
-      return printed.join('\n');
-    },
+    page,
+    follow,
+    /** Follows a section that only looks at the cluster, again while its output differs from the page's. */
+    look: (name, heading, ...rest) => page(name).settle(heading, () => follow(name, heading, ...rest)),
     /** Stores a small object, which lives in a row, and one that has chunks. */
     async store(name) {
       for (const bytes of [1_000, 300_000]) {
@@ -93,6 +98,15 @@ export const openManual = async (t) => {
       );
       await on(through, objects.map((file, at) => `shoal object get box ${at} - | cmp - ${file}`).join('\n'));
     },
+    /** Ends all its processes at once, and resolves with a function that boots it again. Unsynced writes survive. */
+    async cutPower(name) {
+      const { stop, home } = await node(name);
+      await stop();
+      return () => {
+        nodes.set(name, startNode(plugIn, work, name, home));
+        return on(name, 'systemctl start shoal');
+      };
+    },
     /** Ends all its processes at once. The next use of the name gets an empty machine. */
     async destroy(name) {
       await (await node(name)).stop();
@@ -101,8 +115,8 @@ export const openManual = async (t) => {
   };
 };
 
-/** Follows the first example of the installation guide, without the LAN. */
-export const installCluster = async (manual) => {
+/** Follows the first example of the installation guide. */
+export const installCluster = async (manual, { hasLan = false } = {}) => {
   await manual.follow(
     'install',
     'Installing a cluster',
@@ -110,8 +124,7 @@ export const installCluster = async (manual) => {
       'the first host': ['node1'],
       'every other host, in any order or all at once': ['node2', 'node3'],
     },
-    (commands) => commands.replace(/ --lan \S+/, ''),
+    (commands) => (hasLan ? commands : commands.replace(/ --lan \S+/, '')),
   );
-  await manual.on('node1', 'shoal health --wait');
   await manual.store('node1');
 };

@@ -8,6 +8,7 @@ import test from 'ava';
 import { buildDeb } from '../../cli/packaging/deb.ts';
 import manifest from '../../package.json' with { type: 'json' };
 import { newestFormat } from '../../proto/format.ts';
+import { openPage } from '../docs/outputs.ts';
 import { qemuMissing } from '../e2e/cloud.ts';
 import { notIsolated } from '../fabric/box.ts';
 import { guestImage } from '../guest/guest.ts';
@@ -227,7 +228,12 @@ withHosts(
       );
       const before = await guestsOn(hosts);
       t.is(before.filter(Boolean).length, 1);
-      await hosts[2].sh('shoal upgrade --package /srv/next.deb --wait 600');
+      const page = openPage(t, 'docs/operate/upgrades.md');
+      const upgrade = page.sections
+        .get('Upgrade all hosts')
+        .replace(/shoal_VERSION.*/, '/srv/next.deb --wait 600');
+      // The manual names no release that does not exist.
+      await page.watch(async (commands) => (await hosts[2].sh(commands)).replaceAll(next, old))(upgrade);
       for (const host of hosts)
         await host.waitFor(`${isTidy} && grep 'format": ${newestFormat + 1}' /var/lib/shoal/cluster.json`);
       t.deepEqual(await guestsOn(hosts), before);

@@ -4,15 +4,17 @@ import { join } from 'node:path';
 import ava from 'ava';
 import { parse, parseAllDocuments } from 'yaml';
 import { addMember } from '../automation/stack.ts';
+import { readPage, textsOf } from '../docs/blocks.ts';
 import { clientsMissing, qemuMissing, startCloud } from '../e2e/cloud.ts';
-import { blocksOf, openShell, readGuide } from '../e2e/guide.ts';
+import { openShell } from '../e2e/guide.ts';
 import { notIsolated } from '../fabric/box.ts';
 import { guestImage } from '../guest/guest.ts';
 import { skipIf } from '../skip.ts';
 import { logIn } from './client.ts';
 
-export const guide = readGuide('kubernetes.md');
-export const manifests = parseAllDocuments(blocksOf(guide, 'yaml')[0]).map((each) => each.toJS());
+const page = 'docs/guides/kubernetes.md';
+export const guide = readPage(page);
+export const manifests = parseAllDocuments(textsOf(page, 'yaml')[0]).map((each) => each.toJS());
 
 const parseIni = (text) =>
   Object.fromEntries(
@@ -37,7 +39,7 @@ const followGuide = async (cloud) => {
     },
     home,
   );
-  await sh(`${blocksOf(guide, 'sh').join('')}shoal image create guest --file "${await guestImage()}"`);
+  await sh(`${textsOf(page, 'sh').join('')}shoal image create guest --file "${await guestImage()}"`);
   const config = parseIni(readFileSync(join(home, 'cloud.conf'), 'utf8'));
   const ca = readFileSync(config.Global['ca-file'].replace('/etc/config', home));
   return {

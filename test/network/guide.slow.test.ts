@@ -1,15 +1,13 @@
 /** Runs the commands of docs/guides/networks.md with the real OpenStack client. */
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import test from 'ava';
+import { textsOf } from '../docs/blocks.ts';
 import { clientsMissing, qemuMissing, run, shoalBin } from '../e2e/cloud.ts';
 import { notIsolated } from '../fabric/box.ts';
 import { guestImage } from '../guest/guest.ts';
 import { skipIf } from '../skip.ts';
 import { startDevCloud } from './dev-cloud.ts';
 
-const guide = readFileSync(join(import.meta.dirname, '../../docs/guides/networks.md'), 'utf8');
-const commands = [...guide.matchAll(/```sh\n(.*?)```/gs)].map(([, block]) => block).join('');
+const commands = textsOf('docs/guides/networks.md', 'sh').join('');
 
 skipIf(test, notIsolated() || qemuMissing() || clientsMissing())(
   'the networks guide runs as written',

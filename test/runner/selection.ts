@@ -3,6 +3,7 @@ import type { Cost } from './costs.ts';
 
 /** The tests of `agent/NAME` are in `test/NAME`. These modules have more, in files whose names start like this. */
 export const testsElsewhere: Readonly<Record<string, readonly string[]>> = {
+  backup: ['install/manual-backups'],
   balancer: ['e2e/load-balancer', 'fabric/balancing', 'kubernetes/cloud-controller'],
   base: ['e2e/every-host'],
   chunk: ['e2e/erasure', 'e2e/full-cluster', 'e2e/upkeep'],
