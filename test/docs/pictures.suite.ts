@@ -44,7 +44,7 @@ test('pictures of the healthy cluster', async () => {
   await page.locator('.chart canvas').first().waitFor();
   await photograph(page, 'server', 984);
   await visit(page, 'launch');
-  await photograph(page, 'launch');
+  await photograph(page, 'launch', 884);
 });
 
 test('a picture of health with a dead host', async () => {
