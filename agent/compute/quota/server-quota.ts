@@ -134,7 +134,10 @@ export const openServerQuota = (parts: {
       };
       const requested = { instances: 0, cores: item.vcpus - old.vcpus, ram: item.memoryMiB - old.memoryMiB };
       const check = await checkFor(server, requested, item.customDiskGiB - customDisksOf([old]));
-      await ledger.admit(await accountOf(server.projectId), item, check);
+      const account = await accountOf(server.projectId);
+      // After a revert the ledger may still have this size, and would admit it without a look at the limits.
+      await ledger.preview(account, [item], check);
+      await ledger.admit(account, item, check);
     },
     isAdmitted: async (server) =>
       !server.needsAdmission || ledger.has(await accountOf(server.projectId), server.id),

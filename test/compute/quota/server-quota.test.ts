@@ -70,6 +70,14 @@ test('a resize counts the larger of both sizes for as long as the server has a t
   await another();
 });
 
+test('a resize that is repeated after its revert meets the present limits', async (t) => {
+  const { quotas, serverQuota, admit } = await setUp({ cores: 3 });
+  const server = await admit();
+  await serverQuota.resize(server, { ...aFlavor, vcpus: 3 });
+  await quotas.set({ projectId: 'p1' }, { cores: 2 });
+  await t.throwsAsync(serverQuota.resize(server, { ...aFlavor, vcpus: 3 }), exceeded());
+});
+
 test('the own root disk of a custom size counts in gigabytes, and at its largest if it has no size', async (t) => {
   const custom = (diskGiB) => ({ flavor: { ...aFlavor, basedOn: '42', diskGiB } });
   const { admit, serverQuota } = await setUp({}, 66);
