@@ -54,10 +54,8 @@ export const scenarios: readonly Scenario[] = [
   cloudScenario(),
   serversScenario(),
   sitesScenario(),
+  denseScenario(),
 ];
 
-/** These run only by name, because their model still fails on some seeds. */
-const onRequest: readonly Scenario[] = [denseScenario()];
-
 export const scenarioOf = (name: string): Scenario | undefined =>
-  [...scenarios, ...onRequest].find((each) => each.name === name);
+  scenarios.find((each) => each.name === name);
