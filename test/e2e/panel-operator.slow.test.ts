@@ -148,6 +148,9 @@ test('a server shows that it has failed its drill, with the screenshot', async (
     /Never\s*Last drill failed\s*The guest agent did not answer/,
   );
   t.deepEqual(await inspect(page, 'failed drill'), []);
+  await click(page, 'Result');
+  t.regex(await page.getByRole('dialog').textContent(), /Missing\s*The guest agent did not answer/);
+  await click(page, 'Done');
   await click(page, 'Screenshot');
   await page.getByRole('dialog').getByAltText('The screen of the copy').waitFor({ state: 'attached' });
   await click(page, 'Done');
