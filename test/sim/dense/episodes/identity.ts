@@ -43,6 +43,19 @@ const toolsOf = ({ turn, api, keystone }) => {
   };
 };
 
+export const staysDisabled: Episode = async ({ keystone, me, name }) => {
+  const domain = await keystone.make('domains', { name: name() });
+  for (const doc of [
+    { $url: `users/${me.id}`, $key: 'user' },
+    { $url: `projects/${me.project}`, $key: 'project' },
+    domain,
+  ]) {
+    await keystone.change(doc, { enabled: false });
+    await keystone.change(doc, { description: 'x' }, { enabled: false });
+  }
+  await keystone.ok(`DELETE ${domain.$url}`);
+};
+
 export const tokens: Episode = async (scene) => {
   const { me, keystone, turn, addUser, strangerId } = scene;
   const { logIn, noLogin, isValid } = toolsOf(scene);

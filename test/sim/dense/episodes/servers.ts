@@ -49,6 +49,30 @@ export const serverZones: Episode = async (scene) => {
   for (const path of [east, west, flavor.$url]) await operator.ok(`DELETE ${path}`);
 };
 
+/** What one server does to another: a full group keeps it off a host, and a rotation of backups spares its images. */
+export const serverNeighbours: Episode = async (scene) => {
+  const { nova, glance, plain, boot, act, until } = openWorkshop(scene);
+  const first = await boot();
+  const group = { name: 'apart', policy: 'anti-affinity' };
+  const { id } = (await nova.ok('POST os-server-groups', { server_group: group })).json.server_group;
+  const join = async (status: string) => {
+    const hints = { group: id, same_host: [first.id] };
+    const { json } = await nova.ok('POST servers', { server: plain, 'os:scheduler_hints': hints });
+    return until('server', json.server.id, { status });
+  };
+  const second = await join('ACTIVE');
+  await join('ERROR');
+  const backups = [];
+  for (const server of [first, second, first]) {
+    const { image_id } = await act(server, {
+      createBackup: { name: 'x', backup_type: 'daily', rotation: 1 },
+    });
+    await glance.has(`GET images/${image_id}`, { status: 'active' });
+    backups.unshift({ id: image_id });
+  }
+  await glance.has('GET images?name=x', { images: backups.slice(0, 2) });
+};
+
 export const serverHardware: Episode = async (scene) => {
   const { turn } = scene;
   const { nova, glance, cinder, plain, boot, act, addImage, until } = openWorkshop(scene);
