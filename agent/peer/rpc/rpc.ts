@@ -109,7 +109,7 @@ export const startRpc = async (
   const openStream = streamOpener(protocol);
   const open = async (to: HostId): Promise<RpcClient> => {
     const grace = stallGrace(runtime);
-    using limit = deadline(`reach host ${to}`, dialTimeoutMs, undefined, grace.after);
+    using limit = deadline('connect', dialTimeoutMs, undefined, grace.after);
     try {
       const connection = await world.connect(to, limit.signal);
       const stream = await openStream(connection, limit.signal, grace);
