@@ -3,7 +3,7 @@
 import type { Command } from 'commander';
 import { writeFileAtomic } from '../../agent/base/atomic-file.ts';
 import { sleep } from '../../proto/client/wait.ts';
-import { resultLines } from '../../proto/copy-result.ts';
+import { printable, resultLines } from '../../proto/copy-result.ts';
 import { isTransient, ShoalError } from '../../proto/error.ts';
 import type { ShownDrill } from '../../proto/rest/cluster/backup-drill.ts';
 import { drillResult } from '../../proto/restore-result.ts';
@@ -78,12 +78,13 @@ const run = async (
   if (wait === undefined) return printList(format, drills, columns);
   const rows = await follow(command, drills, wait);
   printDrills(format, rows);
-  const results = rows.flatMap(({ serverId, state, result }) =>
-    state === 'idle' && result ? { serverId, ...drillResult(result) } : [],
+  const results = rows.flatMap(({ name, state, result }) =>
+    state === 'idle' && result ? { name, ...drillResult(result) } : [],
   );
   for (const result of results) {
     const lines = resultLines(result);
-    if (lines.length > 0) say([`The drill of ${result.serverId}:`, ...lines].join('\n  '));
+    if (lines.length > 0)
+      say([`In the drill's temporary copy of ${printable(result.name)}:`, ...lines].join('\n  '));
   }
   const others = drills.length - results.filter(({ isComplete }) => isComplete).length;
   if (others > 0)
