@@ -7,9 +7,8 @@ import { ShoalError } from '../proto/error.ts';
 import { type Discard, discards } from '../proto/rest/discards.ts';
 import { say } from './output.ts';
 
-export const isAtTerminal = (): boolean => process.stdin.isTTY && process.stderr.isTTY;
-
-export const mustAsk = ({ yes }: { readonly yes?: true }): boolean => isAtTerminal() && !yes;
+export const mustAsk = ({ yes }: { readonly yes?: true }): boolean =>
+  process.stdin.isTTY && process.stderr.isTTY && !yes;
 
 /** Standard input may have ended with a secret. */
 export const openTerminal = (): { readonly input: NodeJS.ReadableStream } & Disposable => {

@@ -39,7 +39,7 @@ server shelve web --wait
 server unshelve web --wait
 server resize web --flavor m1.large --wait
 server resize web --memory 6G --wait
-server resize web --disk 80 --wait
+server extend web --size 80 --wait
 server clone web web-2 --wait
 server confirm web
 server revert web --wait

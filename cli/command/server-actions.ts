@@ -2,22 +2,22 @@
 
 import type { Command } from 'commander';
 import { flavorForResize, growsInPlace } from '../../proto/client/size.ts';
-import { ShoalError } from '../../proto/error.ts';
 import type { Discard } from '../../proto/rest/discards.ts';
 import type { Client } from '../client.ts';
-import { askFirst, isAtTerminal, mustAsk, withYes } from '../confirm.ts';
+import { askFirst, mustAsk, withYes } from '../confirm.ts';
 import { images } from '../image/images.ts';
 import { printList, say } from '../output.ts';
 import { find, findId } from '../resource/kind.ts';
 import { flavors } from '../server/flavors.ts';
-import { act, historyOf, lastGrowth } from '../server/instance-actions.ts';
+import { act, historyOf } from '../server/instance-actions.ts';
 import { servers } from '../server/servers.ts';
-import { requireSize, type SizeOptions, wantedSize, withSizeOptions } from '../server/size.ts';
+import { requireSize, type SizeOptions, sizeParser, wantedSize, withSizeOptions } from '../server/size.ts';
 import { type Wait, waitOption, waitUntil } from '../wait.ts';
 import { settingsOf } from './options.ts';
 import { changing, showing, verb } from './verbs.ts';
 
 interface Options extends SizeOptions {
+  readonly size?: number;
   readonly hard?: true;
   readonly image?: string;
   readonly host?: string;
@@ -61,22 +61,24 @@ const verbs: Readonly<Record<string, Verb>> = {
   shelve: plain('shelve', 'stop a server and free its host'),
   unshelve: plain('unshelve', 'start a shelved server on any host'),
   resize: {
-    description:
-      'restart a server with another flavor or size, then confirm or revert; in a terminal, --disk alone grows a replicated disk while it runs',
+    description: 'restart a server with another flavor or size; then confirm or revert',
     addOptions: (command) => requireSize(withSizeOptions(command, "the server's own")),
     async body(options, api, serverId) {
       const size = wantedSize(options);
       const named = options.flavor === undefined ? undefined : await find(api, flavors, options.flavor);
       const flavor = size ? await flavorForResize(api, serverId, size, named) : named;
-      if (named || !flavor || !(await growsInPlace(api, serverId, flavor)))
-        return { resize: { flavorRef: flavor?.id } };
-      if (isAtTerminal()) return { 'shoal-growRootDisk': { flavorRef: flavor.id } };
-      // A script may wait for VERIFY_RESIZE, or revert.
-      say(
-        'Note: without a terminal this is an ordinary resize. In a terminal, the disk grows without a restart.',
-      );
-      return { resize: { flavorRef: flavor.id } };
+      if (!named && flavor && (await growsInPlace(api, serverId, flavor)))
+        say('Note: this restarts the server. "shoal server extend" grows its root disk while it runs.');
+      return { resize: { flavorRef: flavor?.id } };
     },
+  },
+  extend: {
+    description: 'make a replicated root disk larger while its server runs; this cannot be undone',
+    addOptions: (command) =>
+      command.requiredOption('--size <size>', 'new size, in GiB or with a unit', sizeParser('disk')),
+    body: async ({ size }, api, serverId) => ({
+      'shoal-growRootDisk': { flavorRef: (await flavorForResize(api, serverId, { disk: size })).id },
+    }),
   },
   confirm: plain('confirmResize', 'keep the result of a resize or migration'),
   revert: {
@@ -126,22 +128,11 @@ export const actionCommands = (server: Command): void => {
     if (discard) withYes(command);
     changing(command, servers, async (api, [wanted = ''], options: Options) => {
       const { id } = await find(api, servers, wanted);
-      // A script that is run from a terminal confirms every resize.
-      const growth = name === 'confirm' || name === 'revert' ? await lastGrowth(api, id) : undefined;
-      if (growth && name === 'revert')
-        throw new ShoalError(
-          'CONFLICT',
-          `Cannot revert server ${JSON.stringify(wanted)}: its root disk has grown in place, and cannot shrink. A resize with --flavor can be reverted`,
-        );
-      if (growth) return { id, until: growth };
       const action = await body(options, api, id);
       if (discard && mustAsk(options) && ((await discardsNow?.(options, api, id)) ?? true))
         await askFirst(command, discard, `Really ${name} server ${JSON.stringify(wanted)}?`);
       const { pending } = await act(api, id, action);
-      if ('shoal-growRootDisk' in action)
-        say(
-          'The root disk grows in place, with nothing to confirm or revert. Grow its partition in the guest, or reboot a cloud image.',
-        );
+      if (name === 'extend') say('Afterwards, grow the partition in the guest, or reboot a cloud image.');
       return { id, until: pending };
     });
   }

@@ -51,21 +51,6 @@ const pendingRequest = async (api: Client, id: string, requestId: string): Promi
     : undefined;
 };
 
-/** Follows the server's last resize, if that grew its root disk in place and has not failed. */
-export const lastGrowth = async (api: Client, id: string): Promise<Requested['pending'] | undefined> => {
-  const { instanceActions } = await api.compute.call('GET /servers/:serverId/os-instance-actions', {
-    serverId: id,
-  });
-  const last = instanceActions.find(({ action }) => ['growRootDisk', 'resize', 'migrate'].includes(action));
-  if (
-    last?.action !== 'growRootDisk' ||
-    last.message ||
-    (await servers.show(api, id)).status === 'VERIFY_RESIZE'
-  )
-    return undefined;
-  return () => pendingRequest(api, id, last.request_id);
-};
-
 export interface Requested {
   readonly answer: object;
   /** Why the work is not done yet. Throws if it has failed. */

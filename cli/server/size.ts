@@ -24,7 +24,7 @@ export const decimalNote = (field: keyof Size, text: string): string | undefined
   return `Note: ${text} counts in powers of 1000, and gives ${value} ${unit}. For ${Math.ceil(meant)} ${unit}, write ${binary}`;
 };
 
-const parser =
+export const sizeParser =
   (field: keyof Size) =>
   (text: string): number => {
     try {
@@ -39,12 +39,12 @@ const parser =
 export const withSizeOptions = (command: Command, defaultFlavor: string): Command =>
   command
     .option('--flavor <flavor>', `name or id (default: ${defaultFlavor})`)
-    .option('--cpus <count>', "number of vCPUs (default: the flavor's)", parser('vcpus'))
-    .option('--memory <size>', "in MiB, or with a unit such as 4G (default: the flavor's)", parser('ram'))
+    .option('--cpus <count>', "number of vCPUs (default: the flavor's)", sizeParser('vcpus'))
+    .option('--memory <size>', "in MiB, or with a unit such as 4G (default: the flavor's)", sizeParser('ram'))
     .option(
       '--disk <size>',
       "of the root disk, in GiB or with a unit (default: the flavor's)",
-      parser('disk'),
+      sizeParser('disk'),
     );
 
 /** Undefined if no number is given. */

@@ -1,6 +1,5 @@
 /** The nouns of the command line against a real agent, as a member and as an admin. The guests are only boot sectors. */
 
-import { execFileSync } from 'node:child_process';
 import { hash } from 'node:crypto';
 import {
   existsSync,
@@ -94,18 +93,19 @@ withServers('launch: finishes the upload and the floating IP of an interrupted r
   await nemo('server delete other --wait');
 });
 
-withServers('a root disk grows in place in a terminal, and a script keeps its ordinary resize', async (t) => {
+withServers('a root disk is extended in place, and a resize of it can still be reverted', async (t) => {
   // A boot sector ignores the shutdown of an ordinary resize.
   await nemo('image set tiny --property os_shutdown_timeout=1');
   await nemo('server create grown --image tiny --flavor m1.nano --wait');
   await fails(t, nemo('server confirm grown'), 'CONFLICT', /confirmResize/);
   t.like(await nemo('server resize grown --disk 2 --wait'), { status: 'VERIFY_RESIZE' });
   t.like(await nemo('server revert grown --wait'), { status: 'ACTIVE' });
-  const typed = `${process.execPath} ${shoalBin} server resize grown --disk 2 --wait --cloud nemo`;
-  t.regex(execFileSync('script', ['-qec', typed, '/dev/null'], { encoding: 'utf8' }), /grows in place/);
-  t.like(await nemo('server show grown'), { status: 'ACTIVE', flavor: { id: 'custom.1c.128m.2g' } });
-  t.like(await nemo('server confirm grown --wait'), { status: 'ACTIVE' });
-  await fails(t, nemo('server revert grown'), 'CONFLICT', /grown in place/);
+  t.like(await nemo('server extend grown --size 2G --wait'), {
+    status: 'ACTIVE',
+    flavor: { id: 'custom.1c.128m.2g' },
+  });
+  await fails(t, nemo('server extend grown --size 2'), 'BAD_REQUEST', /it has 2 GiB/);
+  await fails(t, nemo('server revert grown'), 'CONFLICT', /revertResize/);
   const { result } = await nemo('server clone grown twin --stopped --wait');
   t.like(result, { isComplete: true, whole: { server: 1 }, access: { length: 1 } });
   await nemo('server delete grown twin --wait');
