@@ -128,6 +128,9 @@ skipIf(test, qemuMissing())(
     const later = await newestItems();
     t.deepEqual(later.get('far-local'), items.get('far-local'));
     t.true(later.get('far').atMs > items.get('far').atMs);
-    await cloud.shoalOk('backup', 'verify');
+    const verified = await cloud.shoal('backup', 'verify');
+    t.is(verified.status, 1);
+    t.regex(verified.out, /is intact/);
+    t.regex(verified.err, /Missing:\n[\s\S]*"far-local"[\s\S]*is incomplete/);
   },
 );
