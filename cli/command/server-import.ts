@@ -51,9 +51,10 @@ export const addImportVerbs = (server: Command): void => {
   command.action(async (file: string, options: CommandOptions) => {
     const { client, format } = settingsOf(command);
     const api = await client();
-    const result = await (await import('../server/import-file.ts')).importServer(api, file, options);
-    if (options.dryRun || options.abandon) printOne(format, { ...result });
-    else await printResource(api, format, servers, result as Server);
+    const made = await (await import('../server/import-file.ts')).importServer(api, file, options);
+    if (options.dryRun || options.abandon) return printOne(format, { ...made });
+    const { result: _, ...server } = made as Server & { readonly result: unknown };
+    await printResource(api, format, servers, format === 'json' ? (made as Server) : server);
   });
 
   verb(server, 'export <server>', 'write a server with all its disks to an OVA file')

@@ -8,6 +8,7 @@ import { buildServer, isLostBuild, removeUnbuilt, showServer, unlessLost } from 
 import { neutron } from '../client/network.ts';
 import type { QueryOf } from '../client/port.ts';
 import { persistently } from '../client/retries.ts';
+import { type CopyResult, resultOf } from '../copy-result.ts';
 import { hasCode, ShoalError, unlessMissing } from '../error.ts';
 import type { Server } from '../rest/compute/server-answer.ts';
 import type { Volume } from '../rest/volume/answers.ts';
@@ -166,20 +167,23 @@ const checkName = async (api: Client, name: string, { fingerprint }: Source): Pr
 const resumeAdvice = (name: string): string =>
   `The import of ${quoted(name)} is unfinished. Run the command again to resume it, or add --abandon to delete its volumes and ports.`;
 
-/** Resolves with the running server. */
+/** Resolves with the running server. A run that only finishes an earlier one has no notes. */
 export const importMachine = async (
   api: Client,
   path: string,
   source: Source,
   options: ImportOptions,
-): Promise<Server> => {
+): Promise<Server & { readonly result: CopyResult }> => {
   const name = serverNameOf(path, source.machine, options.name);
+  const finished = async (id: string, notes: readonly string[]) => ({
+    ...(await persistently(api.say, () => finish(api, name, id))),
+    result: resultOf([{ countsAs: 'server', notes }]),
+  });
   const started = (await madeFrom(api, name, source)).find((server) => !isFailedImport(server));
   if (started) {
     await checkSameOptions(api, started, source.machine, options);
     api.say(`Server ${quoted(name)} was made from this file already`);
-    if (await persistently(api.say, () => unlessLost(api, started.id)))
-      return await persistently(api.say, () => finish(api, name, started.id));
+    if (await persistently(api.say, () => unlessLost(api, started.id))) return await finished(started.id, []);
   }
   const plan = await planImport(api, path, source.machine, options);
   await checkZone(api, options.zone);
@@ -191,8 +195,7 @@ export const importMachine = async (
   else await api.withProgress(source.verify);
   try {
     await persistently(api.say, () => removeFailed(api, name));
-    const id = await build(api, source, plan, options);
-    return await persistently(api.say, () => finish(api, name, id));
+    return await finished(await build(api, source, plan, options), plan.notes);
   } catch (thrown) {
     const kept = await importVolumes(api, name).catch(() => undefined);
     const hasData = kept?.some((volume) => isComplete(volume) || positionOf(volume) > 0) ?? true;

@@ -42,6 +42,7 @@ test("a guest sees its UUID and serial number, which give it nothing of another 
   const cloud = await open(t);
   const { rig, member } = cloud;
   const first = await importServer(member, machine(cloud), {});
+  t.like(first.result, { isComplete: true, whole: { server: 1 } });
   t.deepEqual(seenBy(rig, first.id), [uuid, 'LIC,1']);
 
   const other = clientOf(rig, 'member:p2');
