@@ -166,6 +166,13 @@ const drawVolume = (turn, source_type: string, isRoot: boolean, image?) => {
   };
 };
 
+/** A guest without DHCP cannot reach the metadata service, so it gets a config drive. */
+const unaskedDrive = (model, port, network) => {
+  const ids = port ? port.fixed_ips.map(({ subnet_id }) => subnet_id) : network.subnets;
+  const served = ids.filter((id) => model.get('subnet', id)?.enable_dhcp);
+  return served.length === 0 ? 'True' : served.length === ids.length ? '' : any;
+};
+
 export const create = (turn) => {
   const { model, random, tenant, isPreparing } = turn;
   const isPlain = (share) => isPreparing || random.chance(share);
@@ -238,7 +245,7 @@ export const create = (turn) => {
         user_id: tenant.caller.id,
         flavor: flavorOf(flavor),
         image: root ? '' : { id: image.id },
-        config_drive: hasDrive ? 'True' : '',
+        config_drive: hasDrive ? 'True' : unaskedDrive(model, port, network),
         locked: false,
         $boots: { above: 0 },
         $data: image.$data,
