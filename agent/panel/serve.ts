@@ -17,7 +17,7 @@ import { ShoalError } from '../../proto/error.ts';
 import { asModule, libraryFiles, libraryPaths } from './libraries.ts';
 
 export interface PanelFile {
-  /** 200, 302, or 304 when the caller already has this version. */
+  /** 200, 302, 404 with the manual's page for that, or 304 when the caller already has this version. */
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;
   readonly body?: Uint8Array;
@@ -115,14 +115,10 @@ const load = async (file: string): Promise<PanelFile> => {
   };
 };
 
-const manualIndex = 'manual/index.html';
-
-const whyMissing = (path: string, files: ReadonlyMap<string, string>): string => {
-  if (!path.startsWith('manual/')) return 'the panel is at /, and has no such file';
-  return files.has(manualIndex)
-    ? 'the manual is at /manual/, and has no such page'
-    : 'this installation was built without the manual. Run "npm ci" in its checkout, and install or start it again';
-};
+const whyMissing = (path: string): string =>
+  path.startsWith('manual/')
+    ? 'this installation was built without the manual. Run "npm ci" in its checkout, and install or start it again'
+    : 'the panel is at /, and has no such file';
 
 /** Takes a decoded path without its first slash, and the origins of the other hosts. Throws NOT_FOUND. */
 export type Panel = (path: string, ifNoneMatch?: string, others?: readonly string[]) => Promise<PanelFile>;
@@ -134,15 +130,16 @@ export const openPanel = (): Panel => {
   return async (path, ifNoneMatch, others = []) => {
     files ??= listFiles();
     if (path === 'manual') return { status: 302, headers: { location: '/manual/' } };
-    const file = files.get(path === 'manual/' ? manualIndex : path);
-    if (file === undefined)
-      throw new ShoalError('NOT_FOUND', `Cannot show "/${path}": ${whyMissing(path, files)}`);
+    const wanted = files.get(path === 'manual/' ? 'manual/index.html' : path);
+    const file = wanted ?? (path.startsWith('manual/') ? files.get('manual/404.html') : undefined);
+    if (file === undefined) throw new ShoalError('NOT_FOUND', `Cannot show "/${path}": ${whyMissing(path)}`);
     const loaded = cache.get(file) ?? (await load(file));
     cache.set(file, loaded);
     const found: PanelFile = {
       ...loaded,
       headers: { ...loaded.headers, 'content-security-policy': policyFor(others) },
     };
+    if (wanted === undefined) return { ...found, status: 404 };
     const { 'content-length': _, ...headers } = found.headers;
     // Proxies weaken tags, so RFC 9110 13.1.2 compares them without the W/.
     const held = ifNoneMatch?.split(',').map((tag) => tag.trim().replace(/^W\//, '')) ?? [];

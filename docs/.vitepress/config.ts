@@ -26,10 +26,8 @@ export default {
     nav: [{ text: version, link: '/project/CHANGELOG' }],
     sidebar: sidebarOf(join(import.meta.dirname, '../..')),
     outline: [2, 3],
-    search: {
-      provider: 'local',
-      options: { detailedView: true, miniSearch: { searchOptions: { combineWith: 'AND', fuzzy: 0.1 } } },
-    },
+    search: { provider: 'local', options: { detailedView: true } },
+    notFound: { quote: 'The manual has no such page. Try the search.', linkText: 'Go to the index' },
   },
 
   // The pages are written for GitHub, so nothing in them is HTML, a Vue template or an attribute.

@@ -40,8 +40,8 @@ test("every link leads to a file and its heading, and every page has the panel's
       const response = await fetch(url);
       const text = await response.text();
       texts.set(url, text);
-      if (response.headers.get('content-security-policy') !== policy)
-        problems.push(`${from}: ${url} has status ${response.status} and not the panel's policy`);
+      if (!response.ok || response.headers.get('content-security-policy') !== policy)
+        problems.push(`${from}: ${url} has status ${response.status}, or not the panel's policy`);
       if (response.headers.get('content-type').startsWith('text/html')) {
         if (/<script(?![^>]* src=)/.test(text)) problems.push(`${url} has an inline script`);
         for (const [, tag, value] of text.matchAll(/<(\w+)\b[^>]*? (?:href|src)="([^"]*)"/g)) {
@@ -59,7 +59,21 @@ test("every link leads to a file and its heading, and every page has the panel's
   t.is(pages.length, globSync(['*.md', 'docs/**/*.md']).length);
   t.is(texts.get(urlOf('examples/stack.tf.txt')), readFileSync('docs/examples/stack.tf', 'utf8'));
   t.regex(await (await fetch(urlOf('licences.txt'))).text(), /== @mermaid-js\/tiny ==.*== vue ==/s);
-  t.regex(await (await fetch(urlOf('nothing.html'))).text(), /has no such page/);
+});
+
+test('a wrong address gets 404, with a page that leads back', async (t) => {
+  const page = await panels.open();
+  t.teardown(() => page.close());
+  t.is((await page.goto(urlOf('operate/nothing.html'))).status(), 404);
+  await page.getByText('Go to the index').click();
+  await page.getByRole('heading', { name: 'The shoal manual' }).waitFor();
+});
+
+test('a link to a section below diagrams shows that section once they are drawn', async (t) => {
+  const page = await open(t, 'concepts.html#their-words-and-ours');
+  await page.locator('.diagram > svg').nth(4).waitFor();
+  const { y } = await page.locator('#their-words-and-ours').boundingBox();
+  t.true(y > 0 && y < 200, `${y} pixels from the top`);
 });
 
 test('the search finds a section by its words, and a finding by its code', async (t) => {
@@ -67,6 +81,8 @@ test('the search finds a section by its words, and a finding by its code', async
   await photograph(page, 'index');
   for (const [words, section] of [
     ['admin password lost', 'operate/recovery.html#the-admin-password-is-lost'],
+    ['fencing', 'concepts.html#when-a-host-fails'],
+    ['how do I replace a disk', 'operate/hosts.html#replace-a-disk'],
     ['QUORUM_LOST', 'reference/findings.html#quorum_lost'],
   ]) {
     await page.getByRole('button', { name: 'Search' }).click();

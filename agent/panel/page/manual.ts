@@ -23,7 +23,7 @@ export const pageSections: Readonly<Record<string, string>> = {
   's3-keys': 'guides/object-clients.md#s3',
   'application-credentials': 'guides/panel.md#pages-of-a-project',
   account: 'guides/panel.md#pages-of-a-project',
-  health: 'reference/findings.md',
+  health: 'operate/monitoring.md#read-the-health',
   hosts: 'operate/hosts.md',
   'all-servers': 'operate/failover.md',
   rebalance: 'operate/capacity.md#even-out-the-load',

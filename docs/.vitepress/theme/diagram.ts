@@ -1,7 +1,7 @@
 /** Draws a `mermaid` block in the browser. The library is large, so only a page with a diagram loads it. */
 import libraryUrl from '@mermaid-js/tiny/dist/mermaid.tiny.js?url';
 import { useData } from 'vitepress';
-import { defineComponent, h, onMounted, ref, watch } from 'vue';
+import { defineComponent, h, nextTick, onMounted, ref, watch } from 'vue';
 
 let loading: Promise<unknown> | undefined;
 let drawn = 0;
@@ -45,7 +45,14 @@ export const Diagram = defineComponent(
     const { isDark } = useData();
     const svg = ref('');
     const redraw = async (): Promise<void> => {
-      svg.value = await draw(props.text, isDark.value);
+      const drawing = await draw(props.text, isDark.value);
+      // The drawing is taller than its text, and would push the section that a link names out of the window.
+      const section = document.getElementById(location.hash.slice(1));
+      const top = (): number => section?.getBoundingClientRect().top ?? 0;
+      const before = top();
+      svg.value = drawing;
+      await nextTick();
+      scrollBy(0, top() - before);
     };
     onMounted(() => watch(isDark, redraw, { immediate: true, flush: 'post' }));
     return () => (svg.value ? h('figure', { class: 'diagram', innerHTML: svg.value }) : h('pre', props.text));
