@@ -5,6 +5,7 @@ import './style.css';
 
 const weightOf = (link: string): number => {
   if (/\/(concepts|guides|operate)\b(?!\/earlier)/.test(link)) return 1;
+  if (link.includes('/findings')) return 0.8;
   return /\/(api|reference|GLOSSARY)\b/.test(link) ? 0.5 : 0.25;
 };
 
