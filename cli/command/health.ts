@@ -1,7 +1,7 @@
 /** shoal health. */
 
 import type { Command } from 'commander';
-import { hasCode } from '../../proto/error.ts';
+import { hasCode, ShoalError } from '../../proto/error.ts';
 import { findingsIn } from '../../proto/finding.ts';
 import { replicationText, safeReplicasMin } from '../../proto/replication-text.ts';
 import type { Health } from '../../proto/rest/cluster/upkeep.ts';
@@ -44,6 +44,16 @@ interface HealthOptions {
   readonly check?: true;
 }
 
+/** Health itself needs no quorum. */
+const explainLogin = (cause: unknown): never => {
+  if (!hasCode(cause, 'QUORUM_MISSED')) throw cause;
+  throw new ShoalError(
+    'QUORUM_MISSED',
+    'Cannot log in, because too many hosts are down. Run "shoal health" as root on a host that is up, without --cloud or OS_* variables',
+    { cause },
+  );
+};
+
 export const healthCommands = (program: Command): void => {
   online(program.command('health').description('show whether all hosts are up and all data has its replicas'))
     .addOption(
@@ -53,7 +63,8 @@ export const healthCommands = (program: Command): void => {
     .option('--check', 'exit with 0 for green, 1 for yellow, 2 for red, and 3 if the health is unknown')
     .action(async ({ wait, upgrading, check }: HealthOptions, command: Command) => {
       const { operator, format } = settingsOf(command);
-      const ask = async (): Promise<Health> => (await operator.call('GET /health')).health;
+      const ask = async (): Promise<Health> =>
+        (await operator.call('GET /health').catch(explainLogin)).health;
       const report = async (health: Health): Promise<undefined> => {
         if (check) process.exitCode = checkStatuses[health.status];
         if (format === 'json') return void printOne(format, health);

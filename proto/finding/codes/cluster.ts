@@ -2,7 +2,8 @@
 import { breakage, critical, endsByItself, info, runDoctor, upgradeHost, warning } from '../kind.ts';
 
 const startHosts = 'Start the hosts that are down. If they are lost for good, remove them by force.';
-const startHost = 'Start the host. If it is lost, remove it, and the others restore its replicas.';
+const startHost =
+  'Start the host. If it is lost, remove it. The others then restore its replicas, if there are enough of them.';
 const checkLoad = 'Wait a moment. If this lasts, check the load and the network of the host.';
 
 export const clusterCodes = {

@@ -105,11 +105,10 @@ export const HealthPage = (): Children => {
           empty: {
             icon: 'check',
             title: 'No findings',
-            text: health.advice?.length
-              ? health.advice.map((each) => html`${each.text}. ${nextStepOf(each)}<br />`)
-              : 'There is nothing to do. A problem appears here with its next step.',
+            text: 'A problem appears here with its next step.',
           },
         }),
+        health.advice?.map((each) => banner('neutral', html`${each.text}. ${nextStepOf(each)}`)),
       ];
     }),
   );
