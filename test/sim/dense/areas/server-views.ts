@@ -210,6 +210,7 @@ const histories = {
   ),
   'os-start': ['start'],
   'os-stop': ['stop'],
+  'shoal-growRootDisk': ['growRootDisk'],
   createServer: ['create'],
   deleteServer: ['delete'],
   attachVolume: ['attach_volume'],
@@ -258,7 +259,8 @@ export const withHistory = (actions: Record<string, Action>): Record<string, Act
       const plan = async (turn, doc) => {
         const [source, made] = [doc?.[hostField], await action.plan(turn, doc)];
         const after = async (json, answer) => {
-          if (entry[1] || turn.random.chance(0.4))
+          // A growth has no task state, so only the history shows its end.
+          if (entry[1] || entry[0] === 'growRootDisk' || turn.random.chance(0.4))
             await checkHistory(turn, doc?.id ?? json.server.id, entry, answer, made.by, source);
           await made.after?.(json, answer);
         };
