@@ -38,7 +38,14 @@ export const openCluster = async (address, { clusterId = 'c1', ...settings } = {
   const target = { id: 't1', name: 'offsite', key, retention, bytesPerSecond: null, ...address, ...settings };
   const checks = openChecks(tables, async () => {});
   const archives = openArchives({ runtime, tables, clusterId, checks, targets: { get: async () => target } });
-  const verifier = openVerifier({ runtime, clusterId, archives, checks, stopping: signal });
+  const verifier = openVerifier({
+    runtime,
+    clusterId,
+    archives,
+    checks,
+    journal: { append() {} },
+    stopping: signal,
+  });
   await ensureMarker(openStore(runtime, target), target.key, signal);
   let count = 0;
 
