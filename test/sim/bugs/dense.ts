@@ -25,7 +25,7 @@ export const denseBugs: Record<string, Bug> = {
       ...short,
       actions: /growRootDisk|actOnServer:rebuild|os-start|(take|delete)ServerPoint|rewindServer/,
     },
-    seen: /the root disk of server/,
+    seen: /the machine of server .*sizes is/,
   },
   'a lock that does not hold': {
     file: 'agent/compute/record/state-table.ts',
