@@ -44,11 +44,11 @@ interface HealthOptions {
   readonly check?: true;
 }
 
-/** Health itself needs no quorum. */
+/** Health itself needs no quorum. Keystone's errors have no code, so a client sees every 503 as BUSY. */
 const explainLogin = (cause: unknown): never => {
-  if (!hasCode(cause, 'QUORUM_MISSED')) throw cause;
+  if (!hasCode(cause, 'BUSY') || !cause.message.includes('replicas')) throw cause;
   throw new ShoalError(
-    'QUORUM_MISSED',
+    cause.code,
     'Cannot log in, because too many hosts are down. Run "shoal health" as root on a host that is up, without --cloud or OS_* variables',
     { cause },
   );
