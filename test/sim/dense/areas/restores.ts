@@ -83,6 +83,9 @@ export const restoreOne = (turn, backup, saved) => {
 export const restoreProject = async (turn, backup, saved) => {
   const { tenant } = turn;
   const into = await newProject(turn);
+  // Another project's network may not be shared with the new project.
+  const hasNetwork = ({ vip_network_id }) =>
+    !vip_network_id || ownIn(saved, tenant.id, 'network').some(({ id }) => id === vip_network_id);
   return {
     by: admin,
     body: { kind: 'project', name: tenant.id, backup: backup.id, into },
@@ -98,7 +101,9 @@ export const restoreProject = async (turn, backup, saved) => {
         turn,
         saved,
         { ...restore, items, status },
-        ownIn(saved, tenant.id, 'server', 'volume', 'network', 'router', 'balancer').filter(isSound),
+        ownIn(saved, tenant.id, 'server', 'volume', 'network', 'router', 'balancer')
+          .filter(isSound)
+          .filter(hasNetwork),
       );
       await deleteProject(turn, into);
     },
