@@ -223,7 +223,12 @@ const actions = {
         refused: !routersOn(turn.model, subnet.id).includes(router),
         effect: () =>
           Object.assign(router, {
-            routes: [...router.routes.filter(({ destination }) => destination !== route.destination), route],
+            routes: [
+              ...router.routes.filter(
+                ({ destination, nexthop }) => destination !== route.destination || nexthop !== route.nexthop,
+              ),
+              route,
+            ],
           }),
       }
     );
