@@ -106,7 +106,9 @@ function* routerMatches(model, port, router, { namespaces }) {
   const routes = plan.entries.route.filter((line) => line.startsWith('172.28.'));
   yield differs(
     `the routes of ${router.id}`,
-    router.routes.map((each) => having(each.destination, `via ${each.nexthop} `)),
+    [...Map.groupBy(router.routes, ({ destination }) => destination)].map(([destination, hops]) =>
+      having(destination, ...hops.map(({ nexthop }) => `via ${nexthop} `)),
+    ),
     routes,
   );
   const lines = plan.ruleset.split('\n');
