@@ -64,12 +64,20 @@ done
 
 has_systemd() { [ -d /run/systemd/system ] && [ "$(id -u)" = 0 ]; }
 
+# Whether an agent runs on this data directory, and its host was not removed.
+is_member() {
+  "$bin/shoal" host list --data "$1" >/dev/null 2>&1 &&
+    ! "$bin/shoal" health --output json --data "$1" 2>/dev/null | grep -q HOST_REMOVED
+}
+
 # An upgrade keeps the data directory that the installed unit names.
 in_use=''
 if [ -f $units/shoal.service ]; then in_use=$(sed -n 's/^ExecStart=.* --data //p' $units/shoal.service); fi
 data=${data:-${in_use:-/var/lib/shoal}}
-if has_systemd && [ -z "$init$token$token_file$deb" ] && [ -n "$in_use" ] && [ -f "$in_use/config.json" ] && [ ! -f "$data/config.json" ]; then
-  fail "this host keeps its data in $in_use, and $data holds no host. Leave --data out, or move the data there first." 2
+if has_systemd && [ -z "$deb" ] && [ -n "$in_use" ] && [ -f "$in_use/config.json" ] && [ ! -f "$data/config.json" ]; then
+  mistake="this host keeps its data in $in_use, and $data holds no host. Leave --data out"
+  [ -n "$init$token$token_file" ] || fail "$mistake, or move the data there first." 2
+  if is_member "$in_use"; then fail "$mistake. To give that host up, first stop its agent and its guests." 2; fi
 fi
 [ -z "$deb" ] || [ "$(realpath -m "$data")" = "$(realpath -m /var/lib/shoal)" ] ||
   fail 'the package keeps its data in /var/lib/shoal: mount or link the disk there' 2

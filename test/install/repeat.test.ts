@@ -112,6 +112,24 @@ test("install.sh: a mistyped --data does not take a member's agent off its data"
   t.regex(err, /keeps its data in \/run\/data/);
 });
 
+for (const way of ['--init', '--token shoal1.x', '--token-file /run/token'])
+  test(`install.sh: ${way} with another --data gives up only a host that is stopped or removed`, async (t) => {
+    const { out } = await onHost(
+      t,
+      `member /run/data && units_in_etc /run/data && echo shoal1.x >/run/token
+      ${systemd}
+      printf '#!/bin/sh\\necho "$ANSWER"\\n[ "$1 $ANSWER" != "host stopped" ]\\n' >dist/cli/packaging/shoal
+      cp /etc/systemd/system/shoal.service /run/unit
+      for answer in green HOST_REMOVED stopped; do
+        cp /run/unit /etc/systemd/system/shoal.service
+        rm /usr/local/bin/shoal && ln -s "$PWD/dist/cli/packaging/shoal" /usr/local/bin
+        ANSWER=$answer ./install.sh ${way} --data /run/new >&2 || echo $?
+        sed -n 's/^ExecStart=.* --data //p' /etc/systemd/system/shoal.service
+      done`,
+    );
+    t.is(out, '2\n/run/data\n/run/new\n/run/new\n');
+  });
+
 test('postinst: the agent starts at boot after each takeover from install.sh', async (t) => {
   const { out } = await onHost(
     t,
