@@ -16,6 +16,8 @@ export interface Lease {
   readonly holder?: string;
   /** The term in which it last passed to another machine. */
   readonly takenInTerm?: number;
+  /** How long a watcher has seen that renewal stand. It names the renewal, because a holder keeps the field. */
+  readonly waited?: { readonly renewals: number; readonly ms: number };
 }
 
 export const renewPeriodMs = 2 * secondMs;
@@ -31,6 +33,9 @@ export const expiryOf = ({ durationMs }: Pick<Lease, 'durationMs'>): number => (
 export const noLease: Lease = { term: 0, renewals: 0, durationMs: leaseMs, isRevoked: true };
 
 export const isUnchanged = (a: Lease, b: Lease): boolean => a.term === b.term && a.renewals === b.renewals;
+
+/** The least time that has passed since the lease was renewed. */
+export const ageOf = ({ waited, renewals }: Lease): number => (waited?.renewals === renewals ? waited.ms : 0);
 
 /** A term has one holder. So a machine with permits of that term holds it, even if its address has changed since. */
 export const isHeldBy = (lease: Lease, holder: string, permitTerm: number): boolean =>

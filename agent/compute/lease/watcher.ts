@@ -8,7 +8,7 @@ import { derived, predecessorsOf } from '../../membership/derived.ts';
 import type { Member, Members } from '../../membership/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import { type Reconciler, startReconciler } from '../../runtime/reconciler.ts';
-import { expiryOf, isUnchanged, type Lease, type Leases, leaseMs, parkedLeaseMs } from './lease.ts';
+import { ageOf, expiryOf, isUnchanged, type Lease, type Leases, leaseMs, parkedLeaseMs } from './lease.ts';
 
 const watchPeriodMs = secondMs;
 /** A host that gossip hears from is probably just overloaded. */
@@ -24,6 +24,8 @@ const emptyRestMsMax = 30 * secondMs;
 const removedHostsPeriodMs = 30 * secondMs;
 /** While a long lease runs out, its host's servers are listed this often, so that health can name them. */
 const earlyListPeriodMs = 15 * secondMs;
+/** A long wait is noted in the lease this often, for the watcher that comes next. */
+const notePeriodMs = 10 * secondMs;
 
 export interface WatcherParts<Stranded> {
   readonly runtime: Runtime;
@@ -45,6 +47,7 @@ interface Watch {
   readonly lease: Lease;
   readAtMs: number;
   waitedMs: number;
+  notedMs?: number;
   retryAtMs: number;
   listAtMs: number;
   /** While the host is down and has no servers. It ends if the host has been up since. */
@@ -59,6 +62,10 @@ const isDown = (member: Member | undefined): boolean => member?.state === 'dead'
 
 /** Whoever revoked a lease has waited it out. The short wait is for a host that is about to renew. */
 const waitFor = (lease: Lease): number => expiryOf(lease.isRevoked ? { durationMs: leaseMs } : lease);
+
+/** What counts of a wait that is interrupted. The holder may have lacked a quorum too, so the last minute begins again. */
+const keptOf = (lease: Lease, waitedMs: number): number =>
+  Math.max(0, Math.min(waitedMs, waitFor(lease) - aliveExpiryMs));
 
 /** Each host is watched by the next two that are up, in the order of their ids. Maps it to this host's delay. */
 const neighboursOf = (members: Members): Map<string, number> => {
@@ -84,24 +91,29 @@ export const startLeaseWatcher = <Stranded>(parts: WatcherParts<Stranded>): Reco
   const carried = new Map<string, { readonly delayMs: number; readonly untilMs: number }>();
   let lastNeighbours: ReadonlyMap<string, number> = new Map();
 
-  /** After a failed read the last minute of the wait starts again, because the holder may have lacked a quorum too. */
+  /** After a failed read the wait goes on from what the lease notes. */
   const observe = async (hostId: string): Promise<Watch> => {
     const known = watches.get(hostId);
     watches.delete(hostId);
-    const lease = await leases.get(hostId).catch((error: unknown) => {
-      const waitedMs = known ? Math.min(known.waitedMs, waitFor(known.lease) - aliveExpiryMs) : 0;
-      if (known && waitedMs > 0)
-        watches.set(hostId, { ...known, waitedMs, readAtMs: nowMs(), retryAtMs: 0, rest: undefined });
-      throw error;
-    });
+    const lease = await leases.get(hostId);
     const watch =
       known && isUnchanged(known.lease, lease)
         ? known
-        : { lease, readAtMs: nowMs(), waitedMs: 0, retryAtMs: 0, listAtMs: 0 };
+        : { lease, readAtMs: nowMs(), waitedMs: keptOf(lease, ageOf(lease)), retryAtMs: 0, listAtMs: 0 };
     watch.waitedMs += Math.min(nowMs() - watch.readAtMs, gapMsMax);
     watch.readAtMs = nowMs();
     watches.set(hostId, watch);
     return watch;
+  };
+
+  const noteWait = async (hostId: string, watch: Watch): Promise<void> => {
+    const { lease, waitedMs, notedMs = ageOf(lease) } = watch;
+    const waited = { renewals: lease.renewals, ms: keptOf(lease, waitedMs) };
+    if (waited.ms < notedMs + notePeriodMs) return;
+    watch.notedMs = waited.ms;
+    await leases.change(hostId, (current) =>
+      isUnchanged(current, lease) && ageOf(current) < waited.ms ? { ...current, waited } : current,
+    );
   };
 
   const check = async (hostId: string, delayMs: number): Promise<void> => {
@@ -120,6 +132,7 @@ export const startLeaseWatcher = <Stranded>(parts: WatcherParts<Stranded>): Reco
     // As of a host that has joined and not started.
     const isUnused = watch.lease.term === 0 && isDown(member);
     if (!(isExpired || isUnused)) {
+      await noteWait(hostId, watch);
       if ((member && member.state !== 'left') || nowMs() < watch.listAtMs) return;
       watch.listAtMs = nowMs() + earlyListPeriodMs;
       await parts.strandedOn(hostId, true);

@@ -74,17 +74,23 @@ test.serial(
 );
 
 test.serial(
-  'lease watcher: a long wait is not begun again for a revoked lease or a missed read',
+  'lease watcher: a long wait is not begun again for a revoked lease, a missed read or a new watcher',
   async (t) => {
     const [parked, short] = [renewed(noLease, parkedLeaseMs), renewed(noLease, leaseMs)];
-    for (const [lease, missedAtSeconds, expectedSeconds] of [
+    const noted = { ...parked, waited: { renewals: parked.renewals, ms: 200_000 } };
+    for (const [first, missedAtSeconds, expectedSeconds] of [
       [{ ...parked, isRevoked: true }, [], 20],
       [parked, [], 320],
-      [parked, [100, 200], 326],
+      // Each costs its three seconds, and the time since the last note.
+      [parked, [105, 205], 335],
       // The holder may have lacked a quorum too, and gets time to renew.
       [parked, [310], 370],
       [short, [15], 36],
+      [noted, [], 120],
+      // The note is of the renewal before.
+      [renewed(noted, parkedLeaseMs), [], 320],
     ]) {
+      let lease = first;
       const absent = { hostId: 'b', state: 'left' };
       const beganMs = clock.monotonicMs();
       const seconds = () => Math.round((clock.monotonicMs() - beganMs) / 1_000);
@@ -97,7 +103,10 @@ test.serial(
             if (missedAtSeconds.some((at) => Math.abs(seconds() - at) <= 1)) throw new Error('no quorum');
             return lease;
           },
-          change: async (_host, next) => next(lease),
+          async change(_host, next) {
+            lease = next(lease);
+            return lease;
+          },
         },
         isEnabled: () => true,
         removedHosts: async () => [],

@@ -5,7 +5,7 @@
  * seeds the operator changes the lease all along, and in the end an outage that is shorter than the lease disturbs no guest.
  * In some others the agent stays stopped, and its long lease is waited out only once, whatever happens to the watchers.
  */
-import { expiryOf, leaseMs, parkedLeaseMs } from '../../../agent/compute/lease/lease.ts';
+import { expiryOf, parkedLeaseMs } from '../../../agent/compute/lease/lease.ts';
 import { minuteMs, secondMs } from '../../../proto/units.ts';
 import type { Scenario } from '../scenario.ts';
 import { untilIn } from '../until.ts';
@@ -133,22 +133,12 @@ const missReads = async (cloud: Cloud, box, ids: string[]) => {
   await untilMoved('a time without a quorum', parkedExpiryMs / 2 + regroupMs + takeOverMs);
 };
 
-/** The lease is revoked while no host takes servers. Then the watchers restart, and the hosts take servers again. */
+/** Halfway through the wait, the watchers restart. */
 const replaceWatchers = async (cloud: Cloud, box, ids: string[]) => {
-  const { services } = await read(cloud, admin, `${compute}/os-services?binary=nova-compute`);
-  const setAll = async (status: string) => {
-    for (const { id } of services)
-      await cloud.until(`a ${status} service`, async () =>
-        isOk(await cloud.site.call(admin, 'PUT', `${compute}/os-services/${id}`, { status })),
-      );
-  };
-  await setAll('disabled');
   const { others, untilMoved } = await stopAgent(cloud, box, ids);
-  await cloud.sleep(parkedExpiryMs + takeOverMs);
+  await cloud.sleep(parkedExpiryMs / 2);
   await Promise.all(others.map((other) => other.restartAgent()));
-  await cloud.sleep(10 * secondMs);
-  await setAll('enabled');
-  await untilMoved('a new watcher', expiryOf({ durationMs: leaseMs }) + regroupMs + takeOverMs);
+  await untilMoved('a new watcher', parkedExpiryMs / 2 + regroupMs + takeOverMs);
 };
 
 const longWaits = { 'missed reads': missReads, 'new watchers': replaceWatchers };
