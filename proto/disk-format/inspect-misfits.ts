@@ -30,3 +30,25 @@ export const inspectMisfit = (head: Uint8Array, packing: string | undefined): Fi
     ? { format: packing ?? 'raw', virtualBytes: null, advice, ...(packing && { isArchive: true }) }
     : undefined;
 };
+
+/** Files that people register as raw disks by mistake. They may be stored, but not used as disks. */
+const notDisks: readonly (readonly [name: string, mark: RegExp])[] = [
+  ['an empty file', /^$/],
+  ['a web page or XML document', /^\s*<(!doctype|html|\?xml)/i],
+  ['a Linux kernel', /^.{514}HdrS/s],
+  ['an executable', /^\x7fELF/],
+  ['a cpio archive', /^(07070[127]|\xc7q.{18}[^\0]\0.{4}[ -~])/s],
+  ['an ar archive', /^!<arch>\n/],
+  ['a xar archive', /^xar!\0/],
+  ['a web archive', /^WARC\/1\./],
+  ['encoded with uuencode. Decode it first', /^begin(-base64)? [0-7]{3} /],
+  ['a PDF document', /^%PDF-/],
+  ['a squashfs file system', /^hsqs/],
+  ['packed with lzma. Unpack it first', /^\]\0\0..(\xff{8}|.{5}\0{3})\0/s],
+  // biome-ignore lint/suspicious/noControlCharactersInRegex: they are the format's mark
+  ['packed with compress. Unpack it first', /^\x1f\x9d\x90/],
+];
+
+/** What a file without a disk's header is, if that is known. */
+export const otherKindOf = (head: Uint8Array): string | undefined =>
+  notDisks.find(([, mark]) => mark.test(bytesView(head).text(0, 1024)))?.[0];

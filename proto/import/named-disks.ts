@@ -2,6 +2,7 @@
  * Opens the disks that a libvirt domain, a `.vmx` or a Proxmox `.conf` names. Their paths belong to another host and are never
  * opened: a disk is the file of the same name in one folder, or the one that the user gives for it.
  */
+import { otherKindOf } from '../disk-format/inspect-misfits.ts';
 import { ShoalError } from '../error.ts';
 import { bytes } from '../size-text.ts';
 import { formatOf, type OpenedDisk, openDiskFile, readerOfFiles } from './disk-file.ts';
@@ -95,6 +96,8 @@ export const openNamedDisks = async (
       notes.push(
         `Disk ${label} is partitioned for sectors of 4096 bytes. A server has sectors of 512, so the guest will not find these partitions.`,
       );
+    const otherKind = actual === 'raw' && otherKindOf(await headOf(stored, 1024));
+    if (otherKind) notes.push(`Disk ${label} is copied as a raw disk, but seems to be ${otherKind}.`);
     disks.push({ ...disk, label: `${label}, ${stored.name}`, file, sizeBytes: file.sizeBytes });
   }
   return readerOfFiles({ ...machine, disks, notes });

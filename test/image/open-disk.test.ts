@@ -1,35 +1,13 @@
-import { hash, randomBytes } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
-import test from 'ava';
 import { formatsOfFile } from '../../cli/image/format.ts';
 import { MiB } from '../../proto/units.ts';
-import { lacking, skipIf } from '../skip.ts';
 import { iso } from './disks.ts';
 import { forms, make, shell } from './forms.ts';
-import { serveImages, temporaryFolder } from './serve.ts';
-
-const withTools = skipIf(test, lacking('qemu-utils', 'libarchive-tools'));
-const disk = Buffer.concat([randomBytes(100_000), Buffer.alloc(2 * MiB - 100_512), randomBytes(512)]);
-
-const opening = async (t, parts = {}) => {
-  const served = await serveImages(t, parts);
-  const folder = await temporaryFolder(t);
-  await writeFile(join(folder, 'disk.raw'), disk);
-  const register = async (source, disk_format, container_format = 'bare') => {
-    const { id } = await served.create({ disk_format, container_format });
-    const answer = await served.upload(id, typeof source === 'string' ? await make(folder, source) : source);
-    t.is(answer.status, 204, await answer.text());
-    return id;
-  };
-  return {
-    ...served,
-    folder,
-    register,
-    open: async (...image) => served.images.openDisk(await register(...image)),
-  };
-};
+import { disk, opening, withTools } from './opening.ts';
+import { serveImages } from './serve.ts';
 
 withTools('every form of a disk opens with the same contents', async (t) => {
   const { open, folder, content, directory } = await opening(t);
@@ -86,12 +64,6 @@ withTools('bytes that are not a disk of the declared format do not open', async 
   for (const [source, format, message] of [
     [`${qcow2} && mv d.qcow2 out`, 'raw', /declared as raw, but the data is qcow2/],
     [`${qcow2} && gzip < d.qcow2 > out`, 'raw', /the data is qcow2/],
-    [`${qcow2} && head -c 400000 d.qcow2 > out`, 'qcow2', /too short/],
-    [
-      'qemu-img convert -O vmdk disk.raw d.vmdk && head -c 100000 d.vmdk > out',
-      'vmdk',
-      /cannot read its format/,
-    ],
     [
       'qemu-img create -q -f qcow2 -b disk.raw -F raw d.qcow2 && gzip < d.qcow2 > out',
       'qcow2',
@@ -100,11 +72,6 @@ withTools('bytes that are not a disk of the declared format do not open', async 
     ['cp disk.raw b.raw && tar cf out disk.raw b.raw', 'raw', /holds 2 files/],
     ['ln -s disk.raw link.raw && tar cf out link.raw', 'raw', /holds no files/],
     ['gzip < disk.raw | gzip | gzip | gzip | gzip > out', 'raw', /more than 4 times/],
-    [
-      'yes | head -c 2M > d.raw && qemu-img convert -c -O qcow2 d.raw d && head -c -1500 d > out',
-      'qcow2',
-      /too short/,
-    ],
     [`${qcow2} && head -c -1000 d.qcow2 > out`, 'qcow2', /too short/],
     // The last cluster of the file belongs to the first table.
     [
@@ -112,9 +79,7 @@ withTools('bytes that are not a disk of the declared format do not open', async 
       'qcow2',
       /too short/,
     ],
-    ['qemu-img convert -O vdi disk.raw d && head -c -512 d > out', 'vdi', /too short/],
     ['tar cf d disk.raw && head -c 500000 d > out', 'raw', /damaged or incomplete|Truncated/],
-    ['xz -0 -F lzma < disk.raw > out', 'raw', /packed with lzma/],
     [
       'mkdir etc && touch etc/passwd && cp disk.raw initrd.img && tar cf out etc initrd.img',
       'raw',

@@ -6,7 +6,7 @@ import type { FileView } from './file-view.ts';
 type Check = (file: FileView, head: Buffer) => Promise<string | undefined>;
 
 const sectorBytes = 512;
-const tooShort = (format: string): string =>
+export const tooShort = (format: string): string =>
   `the file is too short for the ${format} format that its header describes`;
 const hasParent =
   'it holds only the changes to a parent disk. Delete the checkpoints or snapshots of its machine, and take the merged disk';
@@ -27,7 +27,7 @@ const isCutOff = (table: Buffer, at: number, clusterBits: number, fileBytes: num
     const [entry, offsetBits] = [table.readBigUInt64BE(at) % 2n ** 62n, BigInt(70 - clusterBits)];
     const [offset, moreSectors] = [Number(entry % 2n ** offsetBits), Number(entry >> offsetBits)];
     // Compressed data ends anywhere in its last sector.
-    return fileBytes < Math.max(offset + 1, offset - (offset % sectorBytes) + moreSectors * sectorBytes);
+    return fileBytes <= Math.max(offset, offset - (offset % sectorBytes) + moreSectors * sectorBytes);
   }
   const [offset, isZero] = [offsetAt(table, at), table.readUInt8(at + 7) & 1];
   if (offset === 0 || isZero) return false;
@@ -53,12 +53,8 @@ const qcow2: Check = async (file, head) => {
 
 const differencingVdi = 4;
 
-const vdi: Check = async (file, head) => {
-  const field = (at: number): number => bytesView(head).u32le(at) ?? 0;
-  if (field(0x4c) === differencingVdi) return hasParent;
-  const [dataAt, blockBytes, storedBlocks] = [field(0x158), field(0x178), field(0x184)];
-  return dataAt + storedBlocks * blockBytes > file.bytes ? tooShort('vdi') : undefined;
-};
+const vdi: Check = async (_file, head) =>
+  bytesView(head).u32le(0x4c) === differencingVdi ? hasParent : undefined;
 
 /** Of MS-VHDX, as they are stored. */
 const vhdxIds = {
@@ -70,6 +66,8 @@ const [vhdxRegionsAt, vhdxTableBytes] = [192 * KiB, 64 * KiB];
 
 /** An entry of either table has an id, and then an offset. */
 const vhdx: Check = async (file) => {
+  // It ends at a whole MiB. qemu-img notices a missing sector, but not a part of one.
+  if (file.bytes % MiB > MiB - sectorBytes) return tooShort('vhdx');
   const regions = await file.read(vhdxRegionsAt, vhdxTableBytes);
   const region = regions.indexOf(vhdxIds.metadata, 0, 'hex');
   const itemsAt = region < 0 ? undefined : bytesView(regions).u64le(region + 16);

@@ -1,7 +1,7 @@
 /** Decides whether a whole file is a disk of the declared format. This is stricter than an upload, which only stores it. */
 
-import { bytesView } from '../../../proto/disk-format/bytes-view.ts';
 import type { Finding } from '../../../proto/disk-format/finding.ts';
+import { otherKindOf } from '../../../proto/disk-format/inspect-misfits.ts';
 import { ShoalError } from '../../../proto/error.ts';
 import { type Declared, detect, judge, withTail } from '../inspect.ts';
 import { headBytesMax, tailBytesMax } from '../limits.ts';
@@ -9,20 +9,6 @@ import { faultOf } from './faults.ts';
 import type { FileView } from './file-view.ts';
 
 export const unusable = (reason: string): ShoalError => new ShoalError('BAD_REQUEST', reason);
-
-/** Files that people register as raw disks by mistake. */
-const notDisks: readonly (readonly [name: string, mark: RegExp])[] = [
-  ['an empty file', /^$/],
-  ['a web page or XML document', /^\s*<(!doctype|html|\?xml)/i],
-  ['a Linux kernel', /^.{514}HdrS/s],
-  ['an executable', /^\x7fELF/],
-  ['a cpio archive', /^07070[127]/],
-  ['a PDF document', /^%PDF-/],
-  ['a squashfs file system', /^hsqs/],
-  ['packed with lzma. Unpack it first', /^\]\0\0..(\xff{8}|.{5}\0{3})\0/s],
-  // biome-ignore lint/suspicious/noControlCharactersInRegex: they are the format's mark
-  ['packed with compress. Unpack it first', /^\x1f\x9d\x90/],
-];
 
 /** A guest may encrypt its own disk, a fixed VHD is a raw disk with a footer, and a hybrid ISO has a boot sector. */
 const isAlsoRaw = ({ format }: Finding, head: Buffer): boolean =>
@@ -45,8 +31,7 @@ export const identify = async (file: FileView, declared: Declared): Promise<Find
 
   const mismatch = (actual: string): ShoalError =>
     unusable(`its disk format is declared as ${declared.diskFormat}, but the data is ${actual}`);
-  const [other] =
-    (found === raw && notDisks.find(([, mark]) => mark.test(bytesView(head).text(0, 1024)))) || [];
+  const other = found === raw && otherKindOf(head);
   if (other) throw mismatch(other);
   // An OVA states its disk's format itself.
   const mayDiffer = declared.lenient || declared.containerFormat === 'ova';
