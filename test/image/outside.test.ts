@@ -184,7 +184,7 @@ test('proxy: the variables decide by scheme, domain, port and address range', (t
   }
 });
 
-test('download: a part that was not asked for is not taken for the image, in any way of reading', async (t) => {
+test('download: an answer that is not the whole file is not taken for the image, in any way of reading', async (t) => {
   const part = (first: number, last: number) => (_, response) =>
     response
       .writeHead(206, { 'content-range': `bytes ${first}-${last}/8`, 'content-length': last + 1 - first })
@@ -193,7 +193,11 @@ test('download: a part that was not asked for is not taken for the image, in any
     '/all': part(0, 7),
     '/start': part(0, 3),
     '/end': part(3, 7),
-    '/none': (_, response) => response.writeHead(204).end(),
+    // The other successes of RFC 9110 that a GET can have.
+    '/202': (_, response) => response.writeHead(202, { 'content-length': 4 }).end('wait'),
+    '/203': (_, response) => response.writeHead(203, { 'content-length': 8 }).end(bytes),
+    '/204': (_, response) => response.writeHead(204).end(),
+    '/205': (_, response) => response.writeHead(205, { 'content-length': 0 }).end(),
   });
   const store = openHttpStore(fakeRuntime(), () => [url]);
   const imported = async (key: string) =>
@@ -201,12 +205,15 @@ test('download: a part that was not asked for is not taken for the image, in any
   const ranged = async (key: string) =>
     String(await buffer(await store.get(key, signal, { start: 3, end: 8 })));
   const whole = [imported, (key: string) => read(store, key), (key: string) => store.size(key, signal)];
-  t.deepEqual(await Promise.all(whole.map((way) => way(`${url}/all`))), ['an image', 'an image', 8]);
+  for (const name of ['all', '203'])
+    t.deepEqual(await Promise.all(whole.map((way) => way(`${url}/${name}`))), ['an image', 'an image', 8]);
   t.is(await ranged(`${url}/end`), 'image');
   for (const way of whole)
     for (const name of ['start', 'end'])
       await t.throwsAsync(way(`${url}/${name}`), { message: /another part/ }, name);
   for (const name of ['start', 'all'])
     await t.throwsAsync(ranged(`${url}/${name}`), { message: /another part/ });
-  await t.throwsAsync(imported(`${url}/none`), { message: /no content/ });
+  for (const way of [...whole, ranged])
+    for (const status of ['202', '204', '205'])
+      await t.throwsAsync(way(`${url}/${status}`), { message: /no content/ }, status);
 });

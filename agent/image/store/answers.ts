@@ -25,7 +25,11 @@ const refuse = (answer: Answer, reason: string): never => {
 
 /** Returns the answer, unless it is a failure or says that it holds other bytes than these. No range: all of them. */
 const holding = (answer: Answer, range?: ByteRange): Answer => {
-  if (answer.ok().status !== 206) return answer;
+  const { status } = answer.ok();
+  // Some Swift servers answer a HEAD with 204 and the object's length. The body of a 202 is a notice.
+  if (status === 202 || ([204, 205].includes(status) && !Number(answer.header('content-length'))))
+    refuse(answer, `sent no content (status ${status})`);
+  if (status !== 206) return answer;
   const stated = /^bytes (\d+)-(\d+)\/(\d+|\*)$/i.exec(answer.header('content-range') ?? '');
   if (!stated) return answer;
   const [first, last = 0, total] = stated.slice(1).map(Number);
@@ -41,7 +45,6 @@ export const bodyOf = (answer: Answer, range: ByteRange | undefined): AsyncItera
 
 /** The whole body, unless `check` throws for the length that the server states. */
 export const checkedBody = (answer: Answer, check: (bytes: number) => void): AsyncIterable<Uint8Array> => {
-  if (answer.status === 204) refuse(answer, 'sent no content (status 204)');
   const length = Number(holding(answer).header('content-length')) || 0;
   try {
     check(length);
