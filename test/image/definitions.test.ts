@@ -1,7 +1,9 @@
 /** The schemas and metadata definitions from which clients build their models and forms. */
+import { execFileSync } from 'node:child_process';
 import test from 'ava';
 import { metadefSchemas } from '../../agent/image/metadefs/schemas.ts';
 import { schemas } from '../../agent/image/schema.ts';
+import { lacking, skipIf } from '../skip.ts';
 import { admin, day, openScene } from './scene.ts';
 
 const namesWhere = ({ properties }, holds) =>
@@ -89,12 +91,18 @@ test("the schemas have Glance's choices, bounds and links", (t) => {
   t.is(links.map(({ rel, href }) => rel + href).join(), 'self{self},enclosure{file},describedby{schema}');
 });
 
-test("the image schema has the properties of Glance's schema-image.json, which clients add and do not replace", (t) => {
-  t.is(
-    namesWhere(schemas.image, ({ is_base }) => is_base === false),
-    'kernel_id ramdisk_id instance_uuid architecture os_distro os_version description',
-  );
-});
+skipIf(test, lacking('python3-glanceclient'))(
+  'the image schema has each field that glanceclient expects',
+  (t) => {
+    const file = '/usr/lib/python3/dist-packages/glanceclient/v2/image_schema.py';
+    const script = `import json, runpy; print(json.dumps(runpy.run_path('${file}')['_BASE_SCHEMA']))`;
+    const { properties } = JSON.parse(execFileSync('/usr/bin/python3', ['-c', script], { encoding: 'utf8' }));
+    // The client adds a field that is not a base one, and replaces the others.
+    const kindOf = (field) => field && { isAdded: field.is_base === false };
+    for (const [name, field] of Object.entries(properties))
+      t.deepEqual(kindOf(schemas.image.properties[name]), kindOf(field), name);
+  },
+);
 
 const all = '/metadefs/namespaces';
 const path = `${all}/n`;

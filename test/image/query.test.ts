@@ -30,9 +30,6 @@ test('list: filters take values, ranges, lists and properties', async (t) => {
   const b = await create({ name: 'b,c', tags: ['x'], disk_format: 'iso', protected: true });
   await upload(a.id, Buffer.alloc(500, 1));
   const found = async (query: string): Promise<string[]> => names((await list(`?${query}`)).images);
-  t.deepEqual(await found('name=a'), ['a']);
-  for (const query of ['name=eq:a', 'status=eq:active', 'disk_format=eq:raw', `id=eq:${a.id}`])
-    t.deepEqual(await found(query), ['a'], query);
   t.deepEqual(await found('status=queued'), ['b,c']);
   for (const name of ['status', 'id', 'disk_format', 'container_format'])
     t.is((await call('GET', `/v2/images?${name}=neq:a`)).status, 400, name);
@@ -54,6 +51,26 @@ test('list: filters take values, ranges, lists and properties', async (t) => {
     t.deepEqual(await found(`created_at=lte:${time}`), ['a'], time);
   t.deepEqual(await found('created_at=gt:20261124'), ['a', 'b,c']);
   t.deepEqual(await found('deleted=False'), ['a', 'b,c']);
+});
+
+test('list: each field finds its image, also with the operators that Glance has for it', async (t) => {
+  const { create, upload, show, list } = await serveImages(t);
+  const { id } = await create({
+    name: 'a',
+    disk_format: 'raw',
+    container_format: 'bare',
+    min_ram: 3,
+    arch: 'arm',
+  });
+  await upload(id, Buffer.alloc(500, 1));
+  const image = await show(id);
+  const withOperators = ['container_format', 'disk_format', 'id', 'name', 'status'];
+  for (const [name, value] of Object.entries(image).filter(([, one]) => typeof one !== 'object'))
+    for (const operator of withOperators.includes(name) ? ['', 'eq:', 'in:', 'in:x,'] : ['']) {
+      const query = `?${new URLSearchParams({ [name]: operator + value })}`;
+      t.deepEqual(names((await list(query)).images), ['a'], query);
+      if (operator) t.deepEqual((await list(`${query}x`)).images, [], query);
+    }
 });
 
 test('list: filters that mean nothing are refused', async (t) => {
