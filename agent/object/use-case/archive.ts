@@ -52,13 +52,17 @@ const openArchive = async (
   };
 };
 
-/** The copy is an upload of its own: it has neither the holders of the original's chunks, nor its version id and lock. */
+/**
+ * The copy is an upload of its own: it has neither the holders of the original's chunks, nor its version id and lock.
+ * `copy` decides about its checksum.
+ */
 const unchanged = ({
   parts: _parts,
   heldBy: _heldBy,
   versionId: _id,
   isNull: _isNull,
   lock: _lock,
+  checksum: _checksum,
   ...row
 }: ObjectRow): NewFacts => row;
 

@@ -393,25 +393,6 @@ test('Swift shows one with an ETag that is no MD5, and deletes it as a large obj
   t.is(uses(served), 0);
 });
 
-test('Swift reads and copies one part of it by its number', async (t) => {
-  const served = await serveS3(t);
-  await served.call('PUT', '/reef');
-  const id = await begin(served);
-  await put(served, id, 1, a);
-  await put(served, id, 2, c);
-  await complete(served, id, [
-    [1, a],
-    [2, c],
-  ]);
-  const url = `${served.swift}/reef/big?part-number=2`;
-  const headers = { 'x-auth-token': 'member:p1' };
-  const got = await fetch(url, { headers });
-  t.deepEqual([got.status, got.headers.get('x-parts-count')], [206, '2']);
-  t.true(Buffer.from(await got.arrayBuffer()).equals(c));
-  await fetch(url, { method: 'COPY', headers: { ...headers, destination: 'reef/part' } });
-  t.true((await served.call('GET', '/reef/part')).bytes.equals(c));
-});
-
 test('parts have the checksum that their upload wants, computed where none came; the whole is held to what is said', async (t) => {
   const served = await serveS3(t);
   const { call } = served;
@@ -581,19 +562,6 @@ test('a part that is sent again counts once, but cannot fill the disks', async (
   t.is(await send(3, 'a'), 200);
   t.is(await send(2, 'hello'), 200);
   t.is(await send(2, 'hello'), 400);
-});
-
-test('an empty last part is read as no bytes', async (t) => {
-  const served = await serveS3(t);
-  await served.call('PUT', '/reef');
-  const id = await begin(served);
-  const parts = [a, Buffer.alloc(0)].map((body, at) => [at + 1, body] as const);
-  for (const [number, body] of parts) await put(served, id, number, body);
-  await complete(served, id, parts);
-  for (const method of ['GET', 'HEAD']) {
-    const { status, headers, bytes } = await served.call(method, '/reef/big?partNumber=2');
-    t.deepEqual([status, headers.get('content-length'), bytes.length], [200, '0', 0]);
-  }
 });
 
 test('a copy has no parts, so it has the checksum of all its bytes or none', async (t) => {

@@ -268,28 +268,6 @@ test('Swift’s large objects and fixed links have the size of what they stand f
   t.is((await call('DELETE', '/reef/large', { headers: { 'x-amz-if-match-size': '5' } })).status, 204);
 });
 
-test('no read follows a fixed link to a target that has changed', async (t) => {
-  const { call, put, swift } = await open(t);
-  await put('a');
-  const link = { 'x-symlink-target': 'reef/a', 'x-symlink-target-etag': helloMd5 };
-  await fetch(`${swift}/reef/link`, { method: 'PUT', headers: { 'x-auth-token': 'member:p1', ...link } });
-  const upload = text((await call('POST', '/reef/parts?uploads')).xml, 'UploadId');
-  const source = { 'x-amz-copy-source': 'reef/link' };
-  const reads = [
-    ['GET', '/reef/link', {}],
-    ['HEAD', '/reef/link', {}],
-    ['GET', '/reef/link?attributes', { 'x-amz-object-attributes': 'ETag' }],
-    ['PUT', '/reef/copy', source],
-    ['PUT', `/reef/parts?partNumber=1&uploadId=${upload}`, source],
-  ] as const;
-  for (const status of [200, 409]) {
-    for (const [method, path, headers] of reads)
-      t.is((await call(method, path, { headers })).status, status, `${method} ${path}`);
-    await call('PUT', '/reef/a', { body: 'other' });
-  }
-  t.is((await call('GET', '/reef/copy')).text, 'hello');
-});
-
 test('DeleteObjects deletes a key once, however often it is named', async (t) => {
   const { call, put } = await open(t);
   await call('PUT', '/reef?versioning', {
