@@ -1,4 +1,5 @@
 /** A bucket as a website: which key a path means, and where it is sent on instead. Pure. */
+import { headerValue } from '../metadata.ts';
 
 /** Where to, in place of what was asked for. */
 export interface WebRedirect {
@@ -49,7 +50,7 @@ export const redirectTo = (
   const base =
     redirect.host === undefined && redirect.protocol === undefined
       ? ''
-      : `${redirect.protocol ?? here.protocol.replace(':', '')}://${redirect.host ?? here.host}`;
+      : `${redirect.protocol ?? here.protocol.replace(':', '')}://${headerValue(redirect.host ?? here.host)}`;
   // What the rule says may have a query or a fragment.
   const fixed = encodeURI(redirect.key ?? redirect.prefix ?? '').replace(/[?#].*/, (tail) =>
     tail.replaceAll(/%25(?=[\da-f]{2})/gi, '%'),

@@ -99,7 +99,10 @@ const answerTo = (redirect: string | undefined, status: number, message: string)
   const query = `status=${status}&message=${encodeURIComponent(message)}`;
   return {
     status: 303,
-    headers: { ...headers, Location: `${redirect}${redirect.includes('?') ? '&' : '?'}${query}` },
+    headers: {
+      ...headers,
+      Location: `${headerValue(redirect)}${redirect.includes('?') ? '&' : '?'}${query}`,
+    },
     body: `<html><body><p><a href="">Click to continue...</a></p></body></html>`,
   };
 };

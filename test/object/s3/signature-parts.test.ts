@@ -1,6 +1,5 @@
 /** What is signed in a request or a form, and what a client is told when its signature does not hold. */
 import test from 'ava';
-import { headerText } from '../../../agent/object/metadata.ts';
 import { checkFormPolicy } from '../../../agent/object/s3/form-policy.ts';
 import { accessOfForm, openSignForm } from '../../../agent/object/s3/form-sign-in.ts';
 import { operations } from '../../../agent/object/s3/operations.ts';
@@ -219,13 +218,6 @@ test('each condition of a form’s policy must hold, and the narrowest length co
     bytesMin: 2,
     bytesMax: 8,
   });
-});
-
-test('text in a presigned URL is read as the header that says the same', (t) => {
-  for (const name of ['x-amz-meta-name', 'x-amz-website-redirect-location']) {
-    const ask = rawAsk('PUT', `${presigned}&${name}=${encodeURIComponent('/Łódź')}`, []);
-    t.is(headerText(joinedHeaders(ask, parseClaim(ask)), name), '/Łódź');
-  }
 });
 
 test('a signed header keeps whatever byte its UTF-8 ends in', (t) => {

@@ -1,6 +1,7 @@
 /** A bucket as a website: index and error pages, redirects, and that no key opens anything there. */
 import { type IncomingHttpHeaders, request } from 'node:http';
 import test, { type ExecutionContext } from 'ava';
+import { exchange } from '../../fake/exchange.ts';
 import { type S3Answer, serveS3, text } from './serve.ts';
 
 interface Page {
@@ -116,6 +117,8 @@ test('rules and objects send readers on', async (t) => {
   await set('<RedirectAllRequestsTo><HostName>example.net</HostName></RedirectAllRequestsTo>');
   t.like(await visit('/a/b'), { status: 301, location: 'http://example.net/a/b' });
   t.is((await visit('/a?x=%26&y')).location, 'http://example.net/a?x=%26&y');
+  await set('<RedirectAllRequestsTo><HostName>łódź.example:81</HostName></RedirectAllRequestsTo>');
+  t.is(Buffer.from((await visit('/a')).location, 'latin1').toString(), 'http://łódź.example:81/a');
 });
 
 test('what is private stays so, and settings that cannot be are refused', async (t) => {
@@ -152,18 +155,41 @@ test('a redirect escapes the key, keeps what the rule says, and stays on the sit
   t.is((await visit('/c%23')).location, '/c%23/');
 });
 
-test('a missing page is 404 only where the public could read it', async (t) => {
-  const { call, set, visit } = await site(t);
+test('a missing page is 404 just where the public would get it if it were there', async (t) => {
+  const { call, set, visit, swift } = await site(t);
   await set(index);
-  const rule = (Effect: string, keys: string) => ({
-    ...{ Effect, Principal: '*', Action: 's3:GetObject' },
+  const rule = (Effect: string, keys: string, more = {}) => ({
+    ...{ Effect, Principal: '*', Action: 's3:GetObject', ...more },
     Resource: `arn:aws:s3:::photos/${keys}`,
   });
-  const Statement = [rule('Allow', 'reef/*'), rule('Deny', 'reef/own/*')];
-  await call('PUT', '/photos?policy', { body: JSON.stringify({ Statement }) });
-  const statuses = { '/reef/none': 404, '/reef/none/': 404, '/reef/own/none': 403, '/none': 403, '/': 403 };
-  for (const [path, status] of Object.entries(statuses)) t.is((await visit(path)).status, status, path);
-  t.is((await call('GET', '/photos/reef/none', { token: null })).status, 403, 'the API asks for ListBucket');
+  const from = (range: string) => ({ Condition: { IpAddress: { 'aws:SourceIp': range } } });
+  const [seen, paths] = [new Set<number>(), ['/new', '/new/', '/reef/new', '/reef/own/new']];
+  for (const readList of ['', '.r:*'])
+    for (const Statement of [
+      [rule('Allow', 'reef/*'), rule('Deny', 'reef/own/*')],
+      [rule('Allow', '*.html')],
+      [rule('Allow', '*', from('127.0.0.0/8'))],
+      [rule('Allow', '*', from('10.0.0.0/8'))],
+      [rule('Allow', '*', { Principal: { AWS: 'p2' } })],
+    ]) {
+      await exchange(`${swift}/photos`, 'POST', {
+        'x-auth-token': 'member:p1',
+        'x-container-read': readList,
+      });
+      t.is((await call('PUT', '/photos?policy', { body: JSON.stringify({ Statement }) })).status, 204);
+      for (const path of paths) {
+        const key = `/photos${path.replace(/\/$/, '/index.html')}`;
+        await call('PUT', key);
+        const { status } = await visit(path);
+        await call('DELETE', key);
+        seen.add(status);
+        const label = JSON.stringify([path, readList, Statement]);
+        t.is((await visit(path)).status, status === 200 ? 404 : 403, label);
+        if (!readList)
+          t.is((await call('GET', key, { token: null })).status, 403, 'the API asks for ListBucket');
+      }
+    }
+  t.deepEqual([...seen].sort(), [200, 403]);
 });
 
 test('a rule for 403 catches a missing page, unless there is one for 404', async (t) => {

@@ -3,7 +3,7 @@ import test from 'ava';
 import { callTitles } from '../../../agent/object/swift/call.ts';
 import { inputs } from '../../../agent/object/swift/inputs.ts';
 import { errorTable } from '../../../proto/error.ts';
-import { c, large, other, plainCalls, proofs } from './proofs.ts';
+import { c, large, other, plainCalls, proofs, trialOf } from './proofs.ts';
 import { absentOutputs, documentedInputs, documentedOutputs, inEveryAnswer, words } from './reference.ts';
 import { openTrials, soon } from './trial.ts';
 
@@ -29,14 +29,6 @@ test('every input that Swift documents is decided once, and every proof is of on
     [],
   );
 });
-
-/** `input`: a word of a line. */
-const trialOf = (call, input, { given = [], and = '', source = 'o', ...own } = {}) => {
-  const plain = plainCalls[call];
-  const { body, after } = { ...plain, ...own };
-  const line = `${plain.line.replace(/c\/o\b/, `c/${source}`)} ${and} ${input}${body ? ` < ${body}` : ''}`;
-  return { given: [...(plain.given ?? []), ...given], line, after };
-};
 
 const wordsOf = (name, { value, star = 'A' }) => {
   const [bare, only] = name.replace('*', star).split('=');

@@ -298,3 +298,11 @@ export const proofs = {
   'form:content-encoding': is('gzip', 'content-encoding: gzip'),
   'part:Content-Type': is('text/own', 'content-type: text/own'),
 };
+
+/** `input`: a word of a line. */
+export const trialOf = (call, input, { given = [], and = '', source = 'o', ...own } = {}) => {
+  const plain = plainCalls[call];
+  const { body, after } = { ...plain, ...own };
+  const line = `${plain.line.replace(/c\/o\b/, `c/${source}`)} ${and} ${input}${body ? ` < ${body}` : ''}`;
+  return { given: [...(plain.given ?? []), ...given], line, after };
+};

@@ -97,7 +97,7 @@ const listener = (Id) => ({
 const redirect = { HostName: 'example.org', Protocol: 'https' };
 
 /** Name after Put and Get, the member that holds the document, whether answers have it too, and documents. */
-const settings = [
+export const settings = [
   {
     name: 'BucketCors',
     member: 'CORSConfiguration',

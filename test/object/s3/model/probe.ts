@@ -19,10 +19,11 @@ const fits = (value, expected) => {
   return value !== undefined && Object.entries(expected).every(([name, one]) => fits(value[name], one));
 };
 
-export const openProbe = async (t) => {
+export const openProbe = async (t, parts = {}) => {
   const served = await serveS3(t, {
     wallMs: () => noonMs,
     webhooks: [{ name: 'h', url: 'http://127.0.0.1:1/' }],
+    ...parts,
   });
   const client = new sdk.S3Client({
     endpoint: served.url,
