@@ -28,7 +28,7 @@ import {
   type StateOf,
   stateMethod,
 } from './host-state.ts';
-import { asHeard, type UpkeepFacts } from './host-view.ts';
+import { asHeard, isInTouch, type UpkeepFacts } from './host-view.ts';
 import { healthAskMs, waitMsMin } from './limits.ts';
 import { hasRooms, nextFailureFindings, type Outlook, zonesOf } from './loss/next-failure.ts';
 import { presentFailureFindings, wayOut } from './loss/present-failure.ts';
@@ -211,20 +211,33 @@ const roomOf = async (
   }
 };
 
+const refuses = ({ rpc }: Pick<HealthParts, 'rpc'>, { hostId }: Member): Promise<boolean> =>
+  rpc.request(hostId, stateMethod, {}, { timeoutMs: healthAskMs }).then(
+    () => false,
+    (error: unknown) => hasCode(error, 'NOT_ON_ROSTER'),
+  );
+
 /** To a host that was removed, all others seem dead, and the advice for that would split the cluster. */
 const removedFinding = async (
-  { rpc }: Pick<HealthParts, 'rpc'>,
+  parts: Pick<HealthParts, 'rpc'>,
   members: Members,
 ): Promise<Finding[] | undefined> => {
   const refusing = await refusingMajority(
     members.list().filter(({ hostId }) => hostId !== members.self),
-    ({ hostId }) =>
-      rpc.request(hostId, stateMethod, {}, { timeoutMs: healthAskMs }).then(
-        () => false,
-        (error: unknown) => hasCode(error, 'NOT_ON_ROSTER'),
-      ),
+    (member) => refuses(parts, member),
   );
   return refusing.length > 0 ? [finding('HOST_REMOVED', removedText(refusing))] : undefined;
+};
+
+/** A dead host costs a time-out, so while most others seem well, one of those is asked first. */
+export const ownRemoval = async (
+  parts: Pick<HealthParts, 'rpc'>,
+  members: Members,
+): Promise<Finding | undefined> => {
+  const others = members.list().filter(({ hostId }) => hostId !== members.self);
+  const well = others.filter(isInTouch);
+  if (well[0] && 2 * well.length >= others.length && !(await refuses(parts, well[0]))) return undefined;
+  return (await removedFinding(parts, members))?.[0];
 };
 
 /** Throws CONFLICT on a host that was removed. */
@@ -232,8 +245,7 @@ export const refuseOnRemovedHost = async (
   parts: Pick<HealthParts, 'rpc'>,
   members: Members,
 ): Promise<void> => {
-  if (members.list().some(({ hostId }) => hostId !== members.self && members.isReachable(hostId))) return;
-  const [removed] = (await removedFinding(parts, members)) ?? [];
+  const removed = await ownRemoval(parts, members);
   if (removed) throw new ShoalError('CONFLICT', `Cannot remove a host from here. ${removed.text}`);
 };
 
@@ -278,7 +290,8 @@ export const healthOf = async (
     ),
   ];
   const lacksQuorum = listed.some(({ code }) => code === 'QUORUM_LOST');
-  const removed = lacksQuorum ? await removedFinding(parts, members) : undefined;
+  const isUnanswered = known(states).length < 2;
+  const removed = lacksQuorum || isUnanswered ? await removedFinding(parts, members) : undefined;
   const isHostDown = all.some(({ state }) => state === 'dead' || state === 'left');
   const findings = (removed ?? listed).map((one) => ({
     ...one,
@@ -297,8 +310,8 @@ export const healthOf = async (
     advice: removed ? [] : clusterWide.filter(isAdvice),
     hosts: {
       alive: count('alive') + count('draining'),
-      suspect: count('suspect'),
-      dead: count('dead'),
+      suspect: removed ? 0 : count('suspect'),
+      dead: removed ? 0 : count('dead'),
       total: all.length,
     },
     layout: { newest: layout.newest, settled: layout.settled, paused: layout.paused !== null },

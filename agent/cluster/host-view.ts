@@ -23,6 +23,8 @@ const vitalsView = ({
 export const asHeard = (member: Member, heard: readonly string[]): Member =>
   member.state === 'dead' && heard.includes(member.hostId) ? { ...member, state: 'suspect' } : member;
 
+export const isInTouch = ({ state }: Member): boolean => state === 'alive' || state === 'draining';
+
 /** What the host that is asked knows of drains and maintenance. */
 export interface UpkeepFacts extends Pick<CostFacts, 'codes'> {
   readonly retained: readonly HostId[];

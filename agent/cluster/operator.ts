@@ -5,14 +5,14 @@
 import { clusterRoutes } from '../../proto/rest/cluster.ts';
 import type { OwnRoster } from '../peer/roster/roster.ts';
 import { type EventsOf, listEvents } from './events.ts';
-import { type Facts, healthOf, refuseOnRemovedHost } from './health.ts';
+import { type Facts, healthOf, ownRemoval, refuseOnRemovedHost } from './health.ts';
 import { whyNeeded } from './loss/spare.ts';
 import { lossOf } from './loss/without.ts';
 import { type HostParts, serveHosts, upkeepFacts } from './serve-hosts.ts';
 import { serveLayout } from './serve-layout.ts';
 import { serveUpkeep, type UpkeepOf } from './upkeep.ts';
 
-export interface OperatorParts extends Omit<HostParts, 'askHealth' | 'refuseIfRemoved'> {
+export interface OperatorParts extends Omit<HostParts, 'askHealth' | 'refuseIfRemoved' | 'isRemoved'> {
   readonly roster: HostParts['roster'] & Pick<OwnRoster, 'list' | 'isOver'>;
   readonly events: EventsOf;
   readonly upkeep: UpkeepOf;
@@ -41,7 +41,12 @@ export const serveOperator = (parts: OperatorParts): HostParts['askHealth'] => {
     };
   };
   const askHealth: HostParts['askHealth'] = () => healthOf(parts.health, members, layout.describe(), facts());
-  serveHosts({ ...parts, askHealth, refuseIfRemoved: () => refuseOnRemovedHost(parts.health, members) });
+  serveHosts({
+    ...parts,
+    askHealth,
+    refuseIfRemoved: () => refuseOnRemovedHost(parts.health, members),
+    isRemoved: async () => (await ownRemoval(parts.health, members)) !== undefined,
+  });
   serveLayout(parts);
   serveUpkeep({ ...parts, runtime: parts.health.runtime });
   http.serve(clusterRoutes.ping, async () => ({ body: { ready: parts.isReady() } }));

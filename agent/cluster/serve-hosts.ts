@@ -15,7 +15,7 @@ import { findHost } from './find-host.ts';
 import type { DirectoriesOf } from './host-directories.ts';
 import { beginMaintenance, type MaintenanceParts, movesOf } from './host-maintenance.ts';
 import type { SystemOf } from './host-system.ts';
-import { asHeard, hostView, type UpkeepFacts } from './host-view.ts';
+import { asHeard, hostView, isInTouch, type UpkeepFacts } from './host-view.ts';
 import type { CodeInUse } from './loss/quorums.ts';
 import { explainQuorum } from './quorum-advice.ts';
 import { removalHazards } from './removal-hazards.ts';
@@ -27,6 +27,7 @@ export interface HostParts extends RemovalParts, Pick<MaintenanceParts, 'askHeal
   readonly formats: Pick<Formats, 'require'>;
   readonly clock: Pick<Clock, 'wallMs'>;
   refuseIfRemoved(): Promise<void>;
+  isRemoved(): Promise<boolean>;
   codesInUse(): readonly CodeInUse[];
   storageAddressOf(hostId: HostId): string | undefined;
   apiAddressOf(hostId: HostId): string | undefined;
@@ -41,7 +42,7 @@ export const upkeepFacts = ({
   layout,
   maintenance,
   codesInUse,
-}: Omit<HostParts, 'askHealth' | 'refuseIfRemoved'>): UpkeepFacts => ({
+}: Omit<HostParts, 'askHealth' | 'refuseIfRemoved' | 'isRemoved'>): UpkeepFacts => ({
   retained: layout.retained(),
   maintenance: maintenance.current(),
   codes: codesInUse(),
@@ -64,7 +65,8 @@ const renameHost = async (parts: HostParts, member: Member, name: string): Promi
 
 export const serveHosts = (parts: HostParts): void => {
   const { http, members, layout, roster, clock } = parts;
-  const views = (some: readonly Member[]): Host[] => {
+  const views = async (some: readonly Member[]): Promise<Host[]> => {
+    const isRemoved = !some.every(isInTouch) && (await parts.isRemoved());
     const facts = { members, layout: layout.describe(), ...upkeepFacts(parts) };
     const heard = parts.heard();
     return some.map((member) => {
@@ -72,6 +74,7 @@ export const serveHosts = (parts: HostParts): void => {
       const apiAddress = parts.apiAddressOf(member.hostId);
       return {
         ...hostView(asHeard(member, heard), facts, members.self),
+        ...(isRemoved && !isInTouch(member) && { state: 'unknown' }),
         ...(storageAddress && { storageAddress }),
         ...(apiAddress && { apiAddress }),
       };
@@ -80,11 +83,13 @@ export const serveHosts = (parts: HostParts): void => {
 
   http.serve(clusterRoutes.listHosts, async () => ({
     body: {
-      hosts: views(members.list()).toSorted((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true })),
+      hosts: (await views(members.list())).toSorted((a, b) =>
+        a.name.localeCompare(b.name, 'en', { numeric: true }),
+      ),
     },
   }));
   http.serve(clusterRoutes.showHost, async ({ params }) => {
-    const [host] = views([findHost(members, params.host)]) as [Host];
+    const [host] = (await views([findHost(members, params.host)])) as [Host];
     const hostId = host.hostId as HostId;
     const [directories, system, hazards] = await Promise.all([
       parts.directoriesOf(hostId),

@@ -83,10 +83,10 @@ export const hostCommands = (program: Command): void => {
           : []),
         { title: 'HOST ID', value: (row) => row.hostId },
       ]);
-      if (hosts.length < 2 || hosts.filter(({ state }) => state === 'alive').length > 1) return;
+      if (!hosts.some(({ state }) => state === 'unknown')) return;
       const answer = await operator.call('GET /health').catch(() => undefined);
       const removed = answer?.health?.details?.find(({ reason }) => reason === 'HOST_REMOVED');
-      if (removed) say(`The other hosts only seem dead from here. ${removed.text}.`);
+      if (removed) say(`The state of the other hosts is not known here. ${removed.text}.`);
     },
   );
 

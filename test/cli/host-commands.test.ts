@@ -108,11 +108,10 @@ test('host undrain: a host in maintenance is not said to take servers', async (t
   t.regex(err, /takes no servers until "shoal host maintain a --end"/);
 });
 
-test('host list: a removed host says that its view of the others is wrong', async (t) => {
-  const hosts = ['alive', 'dead', 'dead'].map((state) => ({ name: 'a', state, apiUrl: '' }));
-  const listWith = (reason: string) =>
-    shoal(t, 'host list', { hosts, health: { details: [{ code: 'QUORUM_LOST', reason, text: 'Why' }] } });
-  const [removed, cutOff] = await Promise.all([listWith('HOST_REMOVED'), listWith('QUORUM_LOST')]);
-  t.like(removed, { status: 0, err: 'The other hosts only seem dead from here. Why.\n' });
-  t.like(cutOff, { status: 0, err: '', out: removed.out });
+test('host list: a removed host says why it does not know the state of the others', async (t) => {
+  const hosts = ['alive', 'unknown'].map((state) => ({ name: 'a', state, apiUrl: '' }));
+  const health = { details: [{ code: 'QUORUM_LOST', reason: 'HOST_REMOVED', text: 'Why' }] };
+  const { status, out, err } = await shoal(t, 'host list', { hosts, health });
+  t.deepEqual([status, err], [0, 'The state of the other hosts is not known here. Why.\n']);
+  t.regex(out, /^a +unknown/m);
 });

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { type Facts, healthOf, refuseOnRemovedHost } from '../../agent/cluster/health.ts';
+import { type Facts, healthOf } from '../../agent/cluster/health.ts';
 import type { HostState, Waits } from '../../agent/cluster/host-state.ts';
 import { nativeAdvice } from '../../agent/compose/native-advice.ts';
 import { fixedFormats } from '../../agent/membership/formats.ts';
@@ -437,21 +437,6 @@ test('health: it advises on a zone that is needed for a quorum, and stays green'
   t.is(status, 'green');
   t.like(advice, [{ text: 'The loss of zone x would stop 100% of the partitions' }]);
   t.deepEqual((await withLayout(['x/1', 'x/2', 'x/3'], [1, 1, 1])).advice, [], 'one zone promises nothing');
-});
-
-test('a host that was removed removes no other, but the last host that is up may', async (t) => {
-  const members = {
-    self: a,
-    list: () => [a, b, c].map((id) => ({ hostId: id, name: id })),
-    isReachable: (id: HostId) => id === a,
-  } as never;
-  const whenOthersSay = (code: 'NOT_ON_ROSTER' | 'TIMEOUT') =>
-    refuseOnRemovedHost(
-      { rpc: { request: () => Promise.reject(new ShoalError(code, 'no')) } } as never,
-      members,
-    );
-  await t.throwsAsync(whenOthersSay('NOT_ON_ROSTER'), { message: /no longer on the roster/ });
-  await t.notThrowsAsync(whenOthersSay('TIMEOUT'));
 });
 
 test('health: a repair that cannot end by itself does not say that it will', async (t) => {

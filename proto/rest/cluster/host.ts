@@ -63,7 +63,7 @@ export const Host = Type.Object({
   hostId: Type.String(),
   name: Type.String(),
   zone: Type.String(),
-  /** alive, suspect, dead, left, draining. */
+  /** alive, suspect, dead, left, draining. A host that was removed shows the others as unknown. */
   state: Type.String(),
   incarnation: Type.Number(),
   version: Type.String(),
