@@ -181,10 +181,16 @@ const commands: Readonly<Record<string, () => Promise<void>>> = {
     if (request) return restore(JSON.parse(request), address).then(checkAddress);
     const shared = values['api-address'] ? `\nAPI address for clients: ${values['api-address']}` : '';
     const { initHost } = await import('./compose/host.ts');
-    const { host, credentials } = await initHost({ runtime: quiet }, { ...options(), address }, cluster);
+    const { host, credentials, clusterName } = await initHost(
+      { runtime: quiet },
+      { ...options(), address },
+      cluster,
+    );
+    if (values.cluster && values.cluster !== clusterName)
+      warn(`An earlier init began this cluster, so it keeps the name ${clusterName}.`);
     say(
       host,
-      `Created cluster ${cluster} with host ${host.name} at ${host.httpsUrl}${shared}\nAdmin credentials: ${credentials}\n${caLine()}\n${nextStep()}${isLoopback(address) ? '' : lanStep}`,
+      `Created cluster ${clusterName} with host ${host.name} at ${host.httpsUrl}${shared}\nAdmin credentials: ${credentials}\n${caLine()}\n${nextStep()}${isLoopback(address) ? '' : lanStep}`,
     );
     await checkAddress();
   },

@@ -109,7 +109,7 @@ export const initHost = async (
   world: SetUpWorld,
   options: HostOptions,
   clusterName: string,
-): Promise<{ readonly host: ClusterHost; readonly credentials: string }> => {
+): Promise<{ readonly host: ClusterHost; readonly credentials: string; readonly clusterName: string }> => {
   const files = world.machine?.files;
   const planned = planConfig(options);
   await requireStorageAddress(planned);
@@ -133,5 +133,5 @@ export const initHost = async (
   );
   if (shared.apiAddress) await writeFirstSettings(options.data, shared, files);
   await writeConfig(options.data, config, files);
-  return { host: describeHost(config), credentials };
+  return { host: describeHost(config), credentials, clusterName: cluster.name };
 };

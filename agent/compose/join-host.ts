@@ -148,12 +148,9 @@ export const joinHost = async (
   if (options.hostName && ![config.name, firstName].includes(planned.name))
     options.warn?.(`This host keeps the name ${config.name}. Change it with "shoal host rename".`);
   await createCertificate(world, directory, cluster, config);
-  await writeConfig(
-    directory,
-    { ...config, ...(bootstrap.length > 0 && { bootstrap: [...bootstrap] }) },
-    files,
-  );
-  if (stored && !isDeepStrictEqual(stored, config))
+  const written = { ...config, ...(bootstrap.length > 0 && { bootstrap: [...bootstrap] }) };
+  await writeConfig(directory, written, files);
+  if (stored && !isDeepStrictEqual(stored, written))
     options.warn?.(
       'This host was a member already. If its agent runs, restart it to apply the changed options.',
     );
