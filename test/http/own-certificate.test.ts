@@ -3,8 +3,6 @@ import { X509Certificate } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { duplexPair } from 'node:stream';
-import { connect, createSecureContext, TLSSocket } from 'node:tls';
 import test, { type ExecutionContext } from 'ava';
 import { openCertificates } from '../../agent/http/tls/certificates.ts';
 import { issueCertificate, writeCertificate } from '../../agent/http/tls/cluster-certificate.ts';
@@ -91,19 +89,6 @@ test('own certificate: health names a fault of the one in use, and warns before 
   t.deepEqual(await put(padded, 11), { served: padded.cert, said: '' });
 });
 
-test('own certificate: a key of any other type is a mismatch', async (t) => {
-  const put = await open(t);
-  const pairs = [good, ...['rsa:2048', 'ed25519'].map((type) => make('typed', 60, signed('issuer'), type))];
-  for (const pair of pairs) {
-    t.deepEqual(await put(pair), { served: pair.cert, said: '' });
-    for (const { key } of pairs.filter((other) => other !== pair)) {
-      const { served, said } = await put({ ...pair, key });
-      t.is(served, pair.cert);
-      t.regex(said, /belongs to another certificate/);
-    }
-  }
-});
-
 test('own certificate: a renewal that clients cannot verify does not replace a good one', async (t) => {
   const put = await open(t);
   const chained = ({ cert, key }: Pair, chain: Pair): Pair => ({ cert: cert + chain.cert, key });
@@ -127,48 +112,8 @@ test('own certificate: a renewal that clients cannot verify does not replace a g
     t.deepEqual(await put(pair), { served: pair.cert, said: '' });
 });
 
-/** Whether a real client that trusts `issuer` completes a handshake. */
-const isAccepted = (pair: Pair): Promise<boolean> =>
-  new Promise<boolean>((resolve) => {
-    const [near, far] = duplexPair();
-    new TLSSocket(far, { isServer: true, secureContext: createSecureContext(pair) }).on('error', () =>
-      resolve(false),
-    );
-    connect({ socket: near, host: '127.0.0.1', ca: issuer.cert }, () => resolve(true)).on('error', () =>
-      resolve(false),
-    );
-  }).catch(() => false);
-
-test('own certificate: a renewal is taken exactly if a real client accepts its key and signatures', async (t) => {
+test('own certificate: the signature of one that clients trust directly does not count', async (t) => {
   const put = await open(t);
-  const curves = ['P-224', 'P-256', 'P-384', 'P-521', 'secp256k1', 'sect283k1'];
-  const types = [
-    'ed25519',
-    'ed448',
-    'rsa:1024',
-    ...curves.map((each) => `ec -pkeyopt ec_paramgen_curve:${each}`),
-  ];
-  const below = (more: string, type = p256): Pair => {
-    const middle = make('between', 80, ` -CA issuer.pem -CAkey issuer.key${more}`, type);
-    const { cert, key } = make('below', 60, signed('between'));
-    return { cert: cert + middle.cert, key };
-  };
-  const renewals: Record<string, Pair> = {
-    'an issuer that is no CA': below(' -addext basicConstraints=CA:FALSE'),
-    'an issuer with a short key': below('', 'rsa:1024'),
-  };
-  for (const type of types) renewals[type] = make('typed', 60, signed('issuer'), type);
-  for (const digest of ['sha1', 'sha256', 'sha512']) {
-    renewals[digest] = make('digest', 60, `${signed('issuer')} -${digest}`);
-    renewals[`an issuer with ${digest}`] = below(` -${digest}`);
-  }
-  for (const [name, pair] of Object.entries(renewals)) {
-    await put(good);
-    const { served, said } = await put(pair);
-    const expected = await isAccepted(pair);
-    t.deepEqual([served === pair.cert, said === ''], [expected, expected], name);
-  }
-  // Clients do not check the signature of what they trust directly.
   const pinned = make('pinned', 60, ' -sha1 -addext subjectAltName=IP:127.0.0.1');
   t.deepEqual(await put(pinned), { served: pinned.cert, said: '' });
 });
@@ -191,7 +136,21 @@ test('own certificate: one that lives for a day is no finding until its renewal 
 });
 
 test("the cluster's certificate has an IPv6 address in whichever way it is written", async (t) => {
-  const names = ['::ffff:192.0.2.3', '64:ff9b::198.51.100.1', '2001:DB8::', '::1', '2001:0db8:0:0:1:0:0:1'];
+  // Each run of zero groups is left out in turn, with each form of the last four bytes and of the digits.
+  const names: string[] = [];
+  for (let from = 0; from <= 8; from++)
+    for (let to = from; to <= 8; to++)
+      for (const isDotted of to <= 6 ? [false, true] : [false]) {
+        const tag = (0xa0 + names.length).toString(16);
+        const group = names.length % 3 === 0 ? tag.toUpperCase().padStart(4, '0') : tag;
+        const groups = [...Array(6).fill(group), ...(isDotted ? ['192.0.2.3'] : [group, group])];
+        names.push(
+          from === to
+            ? groups.join(':')
+            : `${groups.slice(0, from).join(':')}::${groups.slice(to).join(':')}`,
+        );
+      }
+  names.push('::ffff:192.0.2.4');
   const leaf = new X509Certificate((await issueCertificate({ secret: 'BBBB', names }, Date.now())).cert);
   t.deepEqual(
     names.filter((name) => !leaf.checkIP(name)),

@@ -50,5 +50,5 @@ export const adapters = {
     image/store/directory.ts image/store/s3.ts`,
   'features that the simulator does not use': `cluster/host-log.ts
     cluster/metrics/gauges.ts compute/console/ compute/guest/serve-copies.ts http/tls/certificates.ts
-    image/disk/ object/body/bunzip.ts panel/libraries.ts panel/serve.ts rewind/files/`,
+    http/tls/own-certificate.ts image/disk/ object/body/bunzip.ts panel/libraries.ts panel/serve.ts rewind/files/`,
 };

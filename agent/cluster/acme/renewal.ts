@@ -6,13 +6,20 @@
  * first read the turn, so a wrong clock neither starts a second order nor hammers the server.
  */
 import { generateKeyPairSync, X509Certificate } from 'node:crypto';
-import { createSecureContext } from 'node:tls';
 import { ShoalError } from '../../../proto/error.ts';
 import { type CheckResult, clusterFinding } from '../../../proto/finding.ts';
 import { dayMs, hourMs, minuteMs, secondMs } from '../../../proto/units.ts';
 import { deadline } from '../../base/deadline.ts';
 import { orAbort } from '../../base/or-abort.ts';
 import { openLease } from '../../flow/lease.ts';
+import {
+  chainOf,
+  endOf,
+  handshakeFault,
+  lacksIssuer,
+  requireKeyOf,
+  unfitness,
+} from '../../http/tls/own-certificate.ts';
 import { type DutyMembers, openDuty } from '../../membership/duty.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import type { Registers } from '../../table/port.ts';
@@ -110,21 +117,37 @@ const namesLacking = ({ cert }: KeyPair, names: readonly string[]): string[] => 
   return names.filter((name) => !leaf.checkHost(name));
 };
 
+interface Tried extends KeyPair {
+  readonly refusal: string | undefined;
+}
+
+const tryOut = async ({ cert, key }: KeyPair): Promise<Tried> => ({
+  cert,
+  key,
+  refusal: await handshakeFault(cert, key),
+});
+
 /** Why clients refuse it now, for one of the names. */
-const faultOf = (pair: KeyPair, names: readonly string[], nowMs: number): string | undefined => {
-  const { endMs, lifeMs } = validityOf(pair);
-  if (endMs < nowMs) return `expired at ${new Date(endMs).toISOString()}`;
-  if (endMs - lifeMs > nowMs + earlyMsMax)
-    return `is not valid before ${new Date(endMs - lifeMs).toISOString()}`;
+const faultOf = (pair: Tried, names: readonly string[], nowMs: number): string | undefined => {
+  const [leaf, chain] = [new X509Certificate(pair.cert), chainOf(pair.cert)];
+  const { part, end } = endOf(leaf, chain);
+  if (end.getTime() < nowMs)
+    return `${part === 'certificate' ? '' : `has an ${part} that `}expired at ${end.toISOString()}`;
   const lacking = namesLacking(pair, names);
-  return lacking.length > 0 ? `does not cover ${lacking.join(', ')}` : undefined;
+  return (
+    unfitness(leaf, chain, nowMs + earlyMsMax) ??
+    (lacking.length > 0 ? `does not cover ${lacking.join(', ')}` : pair.refusal)
+  );
 };
 
 /** Throws if a name would stop working. Otherwise even a faulty one is taken, for the hosts' clocks may be the wrong ones. */
-const requireNoWorse = (next: KeyPair, old: KeyPair, names: readonly string[], nowMs: number): void => {
+const requireNoWorse = (next: Tried, old: Tried, names: readonly string[], nowMs: number): void => {
   const working = names.filter((name) => !faultOf(old, [name], nowMs));
-  const fault = working.length > 0 && faultOf(next, working, nowMs);
+  if (working.length === 0) return;
+  const fault = faultOf(next, working, nowMs);
   if (fault) throw new Error(`the new one ${fault}`);
+  if (lacksIssuer(new X509Certificate(next.cert), chainOf(next.cert), chainOf(old.cert)))
+    throw new Error('the new one lacks the intermediate certificate');
 };
 
 /** Of two subjects. A new e-mail address only changes the account's contact. */
@@ -152,10 +175,12 @@ export const openRenewal = (parts: RenewalParts): Renewal => {
   const duty = openDuty({ runtime, members }, { name: 'acme' });
   const { clock, log } = runtime;
   let known: AcmeState | undefined;
+  let tried: Tried | undefined;
   let turnSeenMs = 0;
   let latest = { subject: '', names: [] as readonly string[] };
 
   const note = async (state: AcmeState | undefined): Promise<void> => {
+    if (state?.issued?.cert !== tried?.cert) tried = state?.issued && (await tryOut(state.issued));
     if (turnOf(state) !== turnOf(known)) turnSeenMs = clock.monotonicMs();
     known = state;
     if (state?.issued) await install(state.issued);
@@ -206,8 +231,9 @@ export const openRenewal = (parts: RenewalParts): Renewal => {
         ? register(request, limit.signal).then(() => kept)
         : order(request, publish, limit.signal);
       const pair = await orAbort(work, limit.signal);
-      createSecureContext(pair);
-      if (before?.issued) requireNoWorse(pair, before.issued, wanted.names, nowMs());
+      requireKeyOf(new X509Certificate(pair.cert), pair.key);
+      const next = await tryOut(pair);
+      if (tried) requireNoWorse(next, tried, wanted.names, nowMs());
       const waitMs = kept ? 0 : Math.min(validityOf(pair).lifeMs / 10, retryMsMax);
       outcome = { issued: { ...pair, subject }, failure: undefined, turn: newTurn(subject, waitMs) };
       if (kept) log.info('changed the contact of the ACME account');
@@ -270,7 +296,7 @@ export const openRenewal = (parts: RenewalParts): Renewal => {
     forget: async () => note(await states.change(...key, () => undefined)),
     findings() {
       const { failure, issued } = known ?? {};
-      const fault = issued && faultOf(issued, latest.names, nowMs());
+      const fault = tried && faultOf(tried, latest.names, nowMs());
       if (!failure)
         return fault && issuedFor(latest.subject)
           ? [clusterFinding('CERTIFICATE_NOT_ISSUED', `the certificate from the ACME server ${fault}`)]

@@ -27,7 +27,15 @@ import {
   writeCertificate,
 } from './cluster-certificate.ts';
 import type { Issuer } from './issuer.ts';
-import { chainOf, endOf, explainFiles, lacksIssuer, requireKeyOf, unfitness } from './own-certificate.ts';
+import {
+  chainOf,
+  endOf,
+  explainFiles,
+  handshakeFault,
+  lacksIssuer,
+  requireKeyOf,
+  unfitness,
+} from './own-certificate.ts';
 
 export interface CertificateSettings extends Subject {
   readonly certificateFile?: string | undefined;
@@ -76,22 +84,26 @@ const readPem = async (file: string): Promise<string> => {
   return text;
 };
 
-type Own = Loaded & ReturnType<typeof endOf> & { readonly chain: readonly X509Certificate[] };
+type Own = Loaded &
+  ReturnType<typeof endOf> & {
+    readonly chain: readonly X509Certificate[];
+    readonly refusal: string | undefined;
+  };
 
-const loadOwn = (cert: string, key: string): Own => {
+const loadOwn = async (cert: string, key: string): Promise<Own> => {
   try {
     const loaded = load(cert, key);
     const chain = chainOf(cert);
-    return { ...loaded, chain, ...endOf(loaded.leaf, chain) };
+    return { ...loaded, chain, ...endOf(loaded.leaf, chain), refusal: await handshakeFault(cert, key) };
   } catch (cause) {
     throw new Error(explainFiles(cert, key, cause as Error), { cause });
   }
 };
 
 /** Why clients refuse it now. */
-const faultOf = ({ leaf, chain, part, end }: Own, nowMs: number): string | undefined => {
+const faultOf = ({ leaf, chain, part, end, refusal }: Own, nowMs: number): string | undefined => {
   if (end.getTime() < nowMs) return `the ${part} in tls.certificateFile expired at ${end.toISOString()}`;
-  const why = unfitness(leaf, chain, nowMs);
+  const why = unfitness(leaf, chain, nowMs) ?? refusal;
   return why && `the certificate in tls.certificateFile ${why}`;
 };
 
@@ -166,7 +178,7 @@ export const openCertificates = async (
     const cert = await readPem(resolve(directory, certificateFile));
     const key = await readPem(resolve(directory, keyFile ?? certificateFile));
     if (cert === own?.pem.cert && key === own.pem.key) return;
-    const next = loadOwn(cert, key);
+    const next = await loadOwn(cert, key);
     const fault =
       faultOf(next, clock.wallMs()) ??
       (lacksIssuer(next.leaf, next.chain, own?.chain ?? []) &&

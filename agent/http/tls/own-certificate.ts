@@ -1,6 +1,8 @@
-/** Judges the operator's certificate as a client would, and says in plain words what is wrong with its files. */
+/** Judges a certificate from the operator or an ACME server as a client would, and says in plain words what is wrong. */
 
 import { createPrivateKey, X509Certificate } from 'node:crypto';
+import { duplexPair } from 'node:stream';
+import { connect, createSecureContext, TLSSocket } from 'node:tls';
 
 const serverPurposes = ['1.3.6.1.5.5.7.3.1', '2.5.29.37.0'];
 /** The DER of prime-field (1.2.840.10045.1.1), which only a curve that is spelled out has. */
@@ -64,10 +66,36 @@ export const unfitness = (
   const signers = chain.filter((each) => hasSigned(each, leaf));
   if (signers.length > 0 && signers.every((each) => isWeaklySigned(each) || !(each.ca || isRoot(each))))
     return 'has an intermediate certificate that is no CA, or is signed with SHA-1 or MD5';
+  if (signers.length > 0 && signers.every((each) => each.validFromDate.getTime() > nowMs))
+    return 'has an intermediate certificate that is not valid yet';
   const namesakes = chain.filter((each) => each.subject === leaf.issuer && each.subject !== leaf.subject);
   if (namesakes.length > 0 && signers.length === 0)
     return 'was not signed by the certificate of its issuer in that file: use the chain that came with it';
   return undefined;
+};
+
+/** The callers judge these by their own clock. */
+const timeFaults = ['CERT_HAS_EXPIRED', 'CERT_NOT_YET_VALID'];
+
+/**
+ * What `unfitness` has no words for, such as a name constraint. A client in memory, which trusts the leaf's issuer or
+ * else the leaf, tries a handshake.
+ */
+export const handshakeFault = async (cert: string, key: string): Promise<string | undefined> => {
+  const [leaf, secureContext] = [new X509Certificate(cert), createSecureContext({ cert, key })];
+  const signers = chainOf(cert).filter((each) => hasSigned(each, leaf));
+  const ca = (signers.length > 0 ? signers : [leaf]).map(String);
+  const [socket, far] = duplexPair();
+  const server = new TLSSocket(far, { isServer: true, secureContext });
+  const trust = createSecureContext({ ca, allowPartialTrustChain: true });
+  const client = connect({ socket, secureContext: trust, checkServerIdentity: () => undefined });
+  const error = await new Promise<NodeJS.ErrnoException | undefined>((resolve) => {
+    for (const end of [client, server]) end.on('error', resolve);
+    client.once('secureConnect', () => resolve(undefined));
+  });
+  for (const end of [client, server]) end.destroy();
+  if (!error || timeFaults.includes(error.code ?? '')) return undefined;
+  return `is refused by clients, for itself or its issuer: ${error.message.split('\n')[0]}`;
 };
 
 const mismatch = 'ERR_OSSL_X509_KEY_VALUES_MISMATCH';
