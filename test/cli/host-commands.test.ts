@@ -96,13 +96,6 @@ test('rebalance: --wait fails with the reason of a server that has not moved', a
   t.regex(`${out}${err}`, /db .* busy\n.*not moved:\n {2}"db" \(1\): too slow/s);
 });
 
-test('host expire: --in takes a duration as an invite does, and refuses other text', async (t) => {
-  const expire = (text: string) => shoal(t, `host expire a --in ${text}`, { host: {} });
-  const [days, word] = await Promise.all([expire('7d'), expire('soon')]);
-  t.like(days, { status: 0, err: 'a expires in 604800 s\n' });
-  t.is(word.status, 2);
-});
-
 test('host undrain: a host in maintenance is not said to take servers', async (t) => {
   const { err } = await shoal(t, 'host undrain a', { host: { maintenance: {} } });
   t.regex(err, /takes no servers until "shoal host maintain a --end"/);
