@@ -11,7 +11,7 @@ import { driverNames, kinds } from '../../agent/hypervisor/kinds.ts';
 import { openDrivers } from '../../agent/hypervisor/registry.ts';
 import { HypervisorSettings } from '../../agent/hypervisor/settings.ts';
 import { parseXml } from '../../agent/object/s3/xml-reader.ts';
-import { ShoalError } from '../../proto/error.ts';
+import { type ErrorCode, errorTable, ShoalError } from '../../proto/error.ts';
 import { GiB, MiB } from '../../proto/units.ts';
 import { fakeRuntime } from '../fake/http.ts';
 import { takePorts } from '../ports.ts';
@@ -198,37 +198,58 @@ test('remote drivers: a VM whose files ESX cannot read holds up no other machine
   await t.throwsAsync(findVms(vim, {}, {}, machines, closing), unreadable);
 });
 
-test('remote drivers: a guest keeps its power while its host is only busy or slow', async (t) => {
+test('remote drivers: whichever step of a stop fails, only a final refusal costs the guest its power', async (t) => {
   const { setPower } = await import('../../agent/hypervisor/remote/machine.ts');
-  /** The calls that a stop makes if the first requests to shut down fail with these codes. */
-  const stopAfter = async (codes: Iterable<string>, graceMs = 600_000) => {
-    const [calls, failures, runtime] = [[], Iterator.from(codes), fakeRuntime()];
-    let power = 'running';
+  /** How a stop ends if a step fails `count` times. The guest needs three readings of its power to shut down. */
+  const stopWith = async (
+    step: string,
+    code: ErrorCode,
+    count: number,
+    graceMs = 600_000,
+  ): Promise<string> => {
+    const runtime = fakeRuntime();
+    let [failuresLeft, readingsLeft, outcome] = [count, Number.POSITIVE_INFINITY, 'shut down'];
+    const attempt = (name: string): void => {
+      if (name === step && failuresLeft-- > 0) throw new ShoalError(code, 'No');
+    };
     const parts = {
       runtime: {
         ...runtime,
         timers: { ...runtime.timers, sleep: (_, signal) => setImmediate(0, { signal }) },
       },
       records: { getComplete: (id) => ({ id }) },
-      monitor: { power: async () => power },
+      monitor: {
+        async power() {
+          if (Number.isFinite(readingsLeft)) attempt('reading');
+          return readingsLeft-- > 0 ? 'running' : 'off';
+        },
+      },
       host: {
         async shutDown() {
-          const code = failures.next().value;
-          if (code) throw new ShoalError(code, 'No');
-          calls.push('shut down');
-          power = 'off';
+          attempt('request');
+          readingsLeft = 3;
         },
-        powerOff: async () => void calls.push('cut'),
+        async powerOff() {
+          outcome = 'cut';
+        },
       },
     };
-    await setPower(parts, 'id', 'stopped', { graceMs, signal: AbortSignal.any([]) }).catch(({ code }) =>
-      calls.push(code),
+    return setPower(parts, 'id', 'stopped', { graceMs, signal: AbortSignal.any([]) }).then(
+      () => outcome,
+      (error) => error.code,
     );
-    return calls.join();
   };
-  const outcomes = { BUSY: 'shut down', TIMEOUT: 'shut down', UNREACHABLE: 'UNREACHABLE', CONFLICT: 'cut' };
-  for (const [code, outcome] of Object.entries(outcomes)) t.is(await stopAfter([code, code]), outcome, code);
-  t.is(await stopAfter({ next: () => ({ value: 'BUSY' }) }, 1), 'cut');
+  for (const code of Object.keys(errorTable) as ErrorCode[])
+    for (const step of ['request', 'reading'])
+      for (const count of [1, 2]) {
+        const outcome = await stopWith(step, code, count);
+        const what = `${count} times ${code} at the ${step}: ${outcome}`;
+        if (step === 'request' && !errorTable[code].retryable && code !== 'NOT_FOUND')
+          t.is(outcome, 'cut', what);
+        else t.true(['shut down', code].includes(outcome), what);
+        if (['BUSY', 'TIMEOUT'].includes(code)) t.is(outcome, 'shut down', what);
+      }
+  t.is(await stopWith('request', 'BUSY', Number.POSITIVE_INFINITY, 1), 'cut');
 });
 
 test('remote drivers: a snapshot for which the host has no room fails for good', async (t) => {

@@ -1,6 +1,6 @@
 /** Creates a remote machine and changes its power. The caller holds the machine's lock. */
 import { writeFile } from 'node:fs/promises';
-import { hasCode, ShoalError } from '../../../proto/error.ts';
+import { hasCode, isTransient, ShoalError } from '../../../proto/error.ts';
 import { deadline } from '../../base/deadline.ts';
 import type { Workspace } from '../../image/disk/workspace.ts';
 import type { Runtime } from '../../runtime/ports.ts';
@@ -97,7 +97,12 @@ export const define = async (
 
 /** For `catch`. A host that is busy with the VM, as with a backup, or slow to answer is asked again. */
 const unlessBusy = (thrown: unknown): undefined => {
-  if (!hasCode(thrown, 'BUSY', 'TIMEOUT')) throw thrown;
+  if (!isTransient(thrown, { except: ['UNREACHABLE'] })) throw thrown;
+};
+
+/** For `catch`. A failed reading says nothing about the guest, which may be shutting down. */
+const unlessUnread = (thrown: unknown): undefined => {
+  if (hasCode(thrown, 'UNREACHABLE', 'NOT_FOUND')) throw thrown;
 };
 
 /** False if the guest cannot be asked, or does not finish in time. */
@@ -113,13 +118,13 @@ const shutDown = async (
     let isAsked: boolean | undefined;
     while (true) {
       if (!isAsked) isAsked = await parts.host.shutDown(record, grace.signal).then(() => true, unlessBusy);
-      if ((await requirePower(parts, record.id).catch(unlessBusy)) === 'off') return true;
+      if ((await requirePower(parts, record.id).catch(unlessUnread)) === 'off') return true;
       await timers.sleep(taskPollMsMax, grace.signal);
     }
   } catch (error) {
     signal.throwIfAborted();
     // The guest may not have heard the request, and must not lose its power for a fault of the network.
-    if (!grace.signal.aborted && hasCode(error, 'UNREACHABLE')) throw error;
+    if (!grace.signal.aborted && hasCode(error, 'UNREACHABLE', 'NOT_FOUND')) throw error;
     log.info('the guest did not shut down, cutting its power', { server: record.id, error });
     return (await requirePower(parts, record.id)) === 'off';
   }
