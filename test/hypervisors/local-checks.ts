@@ -80,27 +80,37 @@ export const proveLocalDriver = (name: string, subject): void => {
     t.false(serial.destroyed);
   });
 
-  test.serial(`${name}: a paused machine ends without a wait for its supervisor`, async (t) => {
-    const { driver, runtime } = await open(t);
-    const { id } = await boot(driver);
-    await driver.setPower(id, 'paused');
-    await driver.setPower(id, 'stopped');
-    t.is(await driver.power(id), 'stopped');
-    t.deepEqual(
-      runtime.records.filter(({ message }) => message.includes('does not end')),
-      [],
+  const standstills = {
+    paused: (driver: MachineDriver, id: string) => driver.setPower(id, 'paused'),
+    frozen: (_driver: MachineDriver, id: string, cwd: string) =>
+      run('sh', ['-ec', halting[name], id], { cwd }),
+  };
+  const endings = {
+    'a stop': (driver: MachineDriver, id: string) => driver.setPower(id, 'stopped'),
+    'a gentle stop': (driver: MachineDriver, id: string) => driver.setPower(id, 'stopped', { graceMs: 500 }),
+    'its removal': (driver: MachineDriver, id: string) => driver.destroy(id),
+  };
+  for (const [power, hold] of Object.entries(standstills))
+    test.serial(
+      `${name}: a machine that is ${power} ends in each way without a wait for its supervisor`,
+      async (t) => {
+        const { driver, directory, runtime } = await open(t);
+        const { id } = await boot(driver);
+        for (const [ending, end] of Object.entries(endings)) {
+          await driver.setPower(id, 'running');
+          t.is(await driver.power(id), 'running');
+          await hold(driver, id, join(directory, id));
+          await until('the standstill', async () => (await driver.power(id)) === power);
+          await end(driver, id);
+          t.is(await driver.power(id), ending === 'its removal' ? undefined : 'stopped', ending);
+          t.deepEqual(
+            runtime.records.filter(({ message }) => message.includes('does not end')),
+            [],
+            ending,
+          );
+        }
+      },
     );
-  });
-
-  test.serial(`${name}: a guest that is halted on the host is frozen, and can be stopped`, async (t) => {
-    const { driver, directory } = await open(t);
-    const { id } = await boot(driver);
-    t.is(await driver.power(id), 'running');
-    await run('sh', ['-ec', halting[name], id], { cwd: join(directory, id) });
-    await until('the halt', async () => (await driver.power(id)) === 'frozen');
-    await driver.setPower(id, 'stopped');
-    t.is(await driver.power(id), 'stopped');
-  });
 
   test.serial(
     `${name}: a snapshot after one that was cut off has its own file, and ends that pause`,

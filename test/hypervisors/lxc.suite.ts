@@ -1,8 +1,10 @@
 import { randomUUID } from 'node:crypto';
 import { mkdirSync, readFileSync, rmSync } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { openLxc } from '../../agent/hypervisor/lxc/driver.ts';
+import { mountPoint, rootIdOf, withRoot } from '../../agent/hypervisor/lxc/root-disk.ts';
 import type { MachineDriver } from '../../agent/hypervisor/port.ts';
 import { run } from '../../cli/guest/run.ts';
 import { proveHypervisor, specOf } from '../conform/hypervisor.ts';
@@ -119,13 +121,60 @@ test.serial('lxc: a folder with too long a path does not give its owner to anoth
   t.is(await bootArchive(t, script, answer), '0');
 });
 
-test.serial('lxc: a folder that is too deep to unpack safely fails the snapshot', async (t) => {
-  const script = `${printing('')}; mkdir ../deep; cd ../deep; ${nested(':')}; bsdtar -rf "$1" .; rm -r n*`;
-  const { driver, id } = await defineArchive(t, script);
-  await t.throwsAsync(Array.fromAsync(driver.exportDisk(id, 'root', AbortSignal.any([]))), {
-    message: /4,096 bytes or more/,
-  });
-});
+/** Each makes `x`. */
+const nodeKinds = {
+  file: 'echo kept > x',
+  folder: 'mkdir x',
+  'symbolic link': 'ln -s target x',
+  'hard link': 'echo kept > y; ln y x',
+  fifo: 'mkfifo x',
+};
+const inRoot = ({ folder }: Container, script: string): Promise<string> => {
+  const [program, ...words] = withRoot(`cd ${mountPoint}/root; ${script}`);
+  return run(program, words, { cwd: folder });
+};
+const filesIn = async (container: Container): Promise<string[]> => {
+  const rootId = await rootIdOf(container.folder);
+  const lines = await inRoot(container, `find . -mindepth 1 -printf '%U %y %m %n %l %d %f\\n'`);
+  return lines
+    .trim()
+    .replace(/^\d+/gm, (uid) => `${Number(uid) - rootId}`)
+    .split('\n')
+    .sort();
+};
+
+for (const [kind, make] of Object.entries(nodeKinds))
+  test.serial(
+    `lxc: a snapshot of a ${kind} at the limit of a path fails, or unpacks as it was`,
+    async (t) => {
+      const source = await defineArchive(t, 'bsdtar -cf "$1" .');
+      const rootId = await rootIdOf(source.folder);
+      for (const length of [4_000, 4_094, 4_095, 4_096, 4_097, 4_098, 4_099]) {
+        // With "./" in front and "/x" behind, the path has that length.
+        const steps = [...Array(19).fill('n'.repeat(202)), 'm'.repeat(length - 4 - 19 * 203)];
+        const descend = steps.map((step) => `mkdir ${step}; chown ${rootId} ${step}; cd ${step}`).join('; ');
+        await inRoot(
+          source,
+          `rm -rf ./*; touch x; chown ${rootId} x; ${descend}; ${make}; chown -h ${rootId + 1000} *`,
+        );
+        const archive = join(source.folder, '../snapshot');
+        const failure = await writeFile(
+          archive,
+          source.driver.exportDisk(source.id, 'root', AbortSignal.any([])),
+        ).catch((error) => error);
+        if (failure) {
+          t.regex(failure.message, /4,096 bytes or more/);
+          // For a plain file, only its folder counts.
+          t.true(length - (kind === 'file' ? 2 : 0) >= 4_096, `${length}`);
+        } else
+          t.deepEqual(
+            await filesIn(await defineArchive(t, `cp ${archive} "$1"`)),
+            await filesIn(source),
+            `${length}`,
+          );
+      }
+    },
+  );
 
 test.serial('lxc: a long name does not push the reason out of an error', async (t) => {
   await t.throwsAsync(bootArchive(t, `: > a; tar -cf "$1" --transform=s,a,${'n'.repeat(900)}, a`), {
@@ -145,13 +194,21 @@ for (const [what, last, power] of [
   ['exits with an error', 'exit 3', 'stopped'],
   ['is killed', 'ulimit -t 1; while :; do :; done', 'stopped'],
 ] as const)
-  test.serial(`lxc: a container whose init ${what} is ${power}`, async (t) => {
-    const container = await defineArchive(t, endingWith(last));
-    const { driver, id } = container;
-    await driver.setPower(id, 'running');
-    await run('touch', [join(rootOf(container), 'end')]);
-    await until('its end', async () => (await driver.power(id)) !== 'running');
-    t.is(await driver.power(id), power);
+  test.serial(`lxc: a container whose init ${what} is ${power}, also under an open console`, async (t) => {
+    for (const hasConsole of [false, true]) {
+      const container = await defineArchive(t, endingWith(last));
+      const { driver, id } = container;
+      await driver.setPower(id, 'running');
+      if (hasConsole) {
+        const serial = await driver.openConsole(id, 'serial');
+        let text = '';
+        serial.on('data', (bytes) => (text += bytes));
+        await until('the echo', () => text.includes('typed') || void serial.write('typed\n'));
+      }
+      await run('touch', [join(rootOf(container), 'end')]);
+      await until('its end', async () => (await driver.power(id)) !== 'running');
+      t.is(await driver.power(id), power);
+    }
   });
 
 test.serial('lxc: errors in the file system are reported, and repaired at the next start', async (t) => {

@@ -6,7 +6,6 @@ import { signalProcess } from '../../base/processes.ts';
 import { programTimeoutMs } from '../limits.ts';
 import { type Backend, localFiles, type Machine, runFor, vethFor } from '../local/backend.ts';
 import { openLocalDriver } from '../local/driver.ts';
-import { powerOf } from '../local/power.ts';
 import { machineFiles } from '../machine-folder.ts';
 import type { Driver } from '../port.ts';
 import { missingPrograms } from '../program.ts';
@@ -76,6 +75,9 @@ const tool = ({ id }: Machine, pid: number, name: string, ...options: string[]):
 const control = (machine: Machine, pid: number, name: string, ...options: string[]): Promise<string> =>
   runFor(machine, 'change the power', tool(machine, pid, name, ...options), { timeoutMs: programTimeoutMs });
 
+const isFrozen = async (machine: Machine, pid: number): Promise<boolean> =>
+  (await control(machine, pid, 'lxc-info', '-sH')).trim() === 'FROZEN';
+
 const backend: Backend = {
   name: 'lxc',
   capabilities: { diskSources: ['image'], devicesMax: 17, takesConfigFiles: true },
@@ -105,12 +107,11 @@ const backend: Backend = {
     (await control(machine, pid, 'lxc-info', '-sH').catch(() => '')).trim() === 'RUNNING',
   setPaused: async (machine, pid, isPaused) =>
     void (await control(machine, pid, isPaused ? 'lxc-freeze' : 'lxc-unfreeze')),
-  isHeld: async (machine, pid) => (await control(machine, pid, 'lxc-info', '-sH')).trim() === 'FROZEN',
+  isHeld: isFrozen,
   requestShutdown: async (machine, pid) =>
     void (await control(machine, pid, 'lxc-stop', '--nowait', '--nokill')),
   async kill(machine, pid) {
-    if ((await powerOf(machine)) !== 'paused')
-      return void (await control(machine, pid, 'lxc-stop', '--kill'));
+    if (!(await isFrozen(machine, pid))) return void (await control(machine, pid, 'lxc-stop', '--kill'));
     // With cgroup v1 a frozen process cannot die, and lxc-stop does not thaw the group that lxc-freeze has frozen.
     const init = Number(await control(machine, pid, 'lxc-info', '-pH'));
     if (init > 1) signalProcess(init, 'SIGKILL');
