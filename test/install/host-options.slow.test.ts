@@ -3,9 +3,14 @@ import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import type { Option } from 'commander';
+import { joinHost } from '../../agent/compose/join-host.ts';
 import { program } from '../../cli/program.ts';
 import { run, shoalBin } from '../e2e/cloud.ts';
 import { startCluster, tempDirectory } from '../peer/cluster.ts';
+import { runSeed } from '../sim/scenario.ts';
+import { dataDirectory } from '../sim/whole/box.ts';
+import { type Cloud, runCloud } from '../sim/whole/cloud.ts';
+import { buildSite } from '../sim/whole/prepare.ts';
 
 const optionsOf = (name: string): readonly Option[] =>
   program.commands.find((command) => command.name() === name)?.options ?? [];
@@ -69,4 +74,20 @@ test.serial('an init that finishes an earlier one names the cluster that exists'
   t.is(status, 0);
   t.regex(out, /^Created cluster first /);
   t.regex(err, /keeps the name first/);
+});
+
+test.serial('a join of a cluster on a LAN warns of a loopback address', async (t) => {
+  const warnings: string[] = [];
+  const direct = async (cloud: Cloud): Promise<void> => {
+    const site = await buildSite(cloud, 'a', [{}, {}]);
+    const { token } = (await site.operate('POST', '/invites', {})).json.invite;
+    const options = { data: dataDirectory, address: '127.0.0.1', capacity: '1G', seeds: [], bootstrap: [] };
+    site.boxes[1].cutPower();
+    await site.boxes[1].run((own) =>
+      joinHost(own, token, { ...options, onRetry() {}, warn: (line) => warnings.push(line) }),
+    );
+  };
+  const { violation } = await runSeed({ name: 'loopback', run: (world) => runCloud(world, direct) }, 1);
+  t.is(violation, undefined);
+  t.regex(warnings.join(), /Other machines cannot reach 127\.0\.0\.1/);
 });
