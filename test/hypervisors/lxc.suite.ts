@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { mkdirSync, readFileSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
@@ -8,6 +8,7 @@ import { mountPoint, rootIdOf, withRoot } from '../../agent/hypervisor/lxc/root-
 import type { MachineDriver } from '../../agent/hypervisor/port.ts';
 import { run } from '../../cli/guest/run.ts';
 import { proveHypervisor, specOf } from '../conform/hypervisor.ts';
+import { diskOf, type SmallDisk } from '../small-disk.ts';
 import { until } from '../until.ts';
 import { guestFor } from './guests.ts';
 import { proveFailingTrial, proveLocalDriver } from './local-checks.ts';
@@ -26,8 +27,12 @@ interface Container {
 }
 
 /** `script` runs in an empty folder, and writes an archive to $1. $0 is the test guest's. */
-const defineArchive = async (t: ExecutionContext, script: string): Promise<Container> => {
-  const [root, id] = [scratchFolder(), randomUUID()];
+const defineArchive = async (
+  t: ExecutionContext,
+  script: string,
+  root = scratchFolder(),
+): Promise<Container> => {
+  const id = randomUUID();
   const [files, archive] = [join(root, 'files'), join(root, 'archive')];
   const driver = await subject.open(join(root, 'machines'));
   t.teardown(async () => {
@@ -211,19 +216,39 @@ for (const [what, last, power] of [
     }
   });
 
-test.serial('lxc: errors in the file system are reported, and repaired at the next start', async (t) => {
-  const container = await defineArchive(t, `echo lost > file; ${printing('')}`);
-  const { driver, id, folder } = container;
-  const path = join(folder, 'root.ext4');
-  await run('debugfs', ['-w', '-R', 'clri /file', path]);
-  await driver.setPower(id, 'running');
-  t.deepEqual(await driver.lostFiles?.(id), []);
-  await t.throwsAsync(run('cat', [join(rootOf(container), 'file')]));
-  const found = await until('the report', async () => (await driver.lostFiles?.(id))?.[0]);
-  t.deepEqual(found, { id, path, isDisk: true, hasErrors: true });
+/** The ways in which a root gets errors. Each leaves the container running. */
+const damages: Record<string, (container: Container, disk: SmallDisk) => Promise<unknown>> = {
+  async 'a lost inode'(container) {
+    await run('debugfs', ['-w', '-R', 'clri /file', join(container.folder, 'root.ext4')]);
+    await container.driver.setPower(container.id, 'running');
+    await run('cat', [join(rootOf(container), 'file')]).catch(() => undefined);
+  },
+  async "a host's disk that was full"(container, disk) {
+    await container.driver.setPower(container.id, 'running');
+    await disk.fill();
+    const write = 'for i in $(seq 200); do mkdir "$0/$i"; done; sync -f "$0"; mkdir "$0/last"; sync -f "$0"';
+    await run('sh', ['-c', write, rootOf(container)]).catch(() => undefined);
+    await disk.makeRoom();
+  },
+};
 
-  await driver.setPower(id, 'stopped');
-  await driver.setPower(id, 'running');
-  t.deepEqual(await driver.lostFiles?.(id), []);
-  await t.notThrowsAsync(Array.fromAsync(driver.exportDisk(id, 'root', AbortSignal.any([]))));
-});
+for (const [cause, damage] of Object.entries(damages))
+  test.serial(
+    `lxc: errors in the root after ${cause} are reported, and repaired at the next start`,
+    async (t) => {
+      const disk = await diskOf(256);
+      t.teardown(() => disk[Symbol.asyncDispose]());
+      const script = `echo lost > file; ${printing('')}`;
+      const container = await defineArchive(t, script, mkdtempSync(join(disk.path, 'root-')));
+      const { driver, id, folder } = container;
+      await damage(container, disk);
+      const found = await until('the report', async () => (await driver.lostFiles?.(id))?.[0]);
+      t.deepEqual(found, { id, path: join(folder, 'root.ext4'), isDisk: true, hasErrors: true });
+
+      await driver.setPower(id, 'stopped');
+      await driver.setPower(id, 'running');
+      t.deepEqual(await driver.lostFiles?.(id), []);
+      await t.notThrowsAsync(run('chmod', ['755', rootOf(container)]));
+      await t.notThrowsAsync(Array.fromAsync(driver.exportDisk(id, 'root', AbortSignal.any([]))));
+    },
+  );
