@@ -18,6 +18,9 @@ const halting: Record<string, string> = {
   xen: 'xl pause "shoal-$0"',
 };
 
+/** Without a timeout, the kernel tells Xen that it has crashed. */
+const panic = 'echo 0 >/proc/sys/kernel/panic; echo c >/proc/sysrq-trigger';
+
 export const proveLocalDriver = (name: string, subject): void => {
   const open = async (t) => {
     const root = scratchFolder();
@@ -71,7 +74,7 @@ export const proveLocalDriver = (name: string, subject): void => {
         return text.includes(words) || void serial.write(typed);
       });
     await shows('# ');
-    for (const command of ['reboot -f', 'reboot']) {
+    for (const command of ['reboot -f', 'reboot', ...(name === 'xen' ? [panic] : [])]) {
       text = '';
       serial.write(`${command}\n`);
       await shows('shoal-guest: ready');

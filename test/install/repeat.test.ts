@@ -1,37 +1,6 @@
 /** install.sh and the package's postinst on a host that has files from an earlier installation. */
-import test, { type ExecutionContext } from 'ava';
-import { sourceRoot } from '../../cli/packaging/build.ts';
-import { run } from '../e2e/cloud.ts';
-import { tempDirectory } from '../peer/cluster.ts';
-
-/** Private system folders, and a copy for install.sh whose `shoal` only notes its arguments in /run/calls. */
-const host = `
-  for path in /etc /opt /run /usr/local /var/lib /lib/systemd/system; do mount -t tmpfs private $path; done
-  mkdir -p /etc/shoal /etc/systemd/system/multi-user.target.wants /usr/local/bin cli dist/cli/packaging node_modules/node/bin
-  cp "$SOURCE"/cli/packaging/systemd/* /lib/systemd/system
-  cp "$SOURCE/install.sh" .
-  touch cli/bin.js /run/calls
-  printf '#!/bin/sh\\necho "$*" >>/run/calls\\n' >dist/cli/packaging/shoal
-  printf '#!/bin/sh\\n' >node_modules/node/bin/node
-  chmod +x dist/cli/packaging/shoal node_modules/node/bin/node
-  member() { mkdir -p $1 && touch $1/config.json; }
-  postinst() { DPKG_MAINTSCRIPT_PACKAGE=shoal sh "$SOURCE/cli/packaging/debian/postinst" configure >&2; }
-  units_in_etc() {
-    for unit in shoal.service shoal-join.service; do
-      sed "s|/var/lib/shoal|$1|" /lib/systemd/system/$unit >/etc/systemd/system/$unit
-      ln -sf /etc/systemd/system/$unit /etc/systemd/system/multi-user.target.wants
-    done
-    ln -sf /opt/shoal/dist/cli/packaging/shoal /usr/local/bin/shoal
-  }
-`;
-
-const onHost = async (t: ExecutionContext, script: string) => {
-  const folder = await tempDirectory(t);
-  const words = ['--map-root-user', '--mount', `--wd=${folder}`, 'sh', '-ec', host + script];
-  const result = await run('unshare', words, { SOURCE: sourceRoot });
-  t.is(result.status, 0, result.err);
-  return result;
-};
+import test from 'ava';
+import { onHost, systemd } from './private-host.ts';
 
 test('install.sh: the token in /etc/shoal comes with the options beside it', async (t) => {
   const { out, err } = await onHost(
@@ -72,16 +41,6 @@ test('install.sh: a PREFIX that is a mount point is refused with the remedy', as
   const { err } = await onHost(t, 'mkdir /opt/shoal && mount -t tmpfs disk /opt/shoal && ! ./install.sh');
   t.regex(err, /^install.sh: .* is a mount point/);
 });
-
-/** A systemd that only notes what it is asked. */
-const systemd = `
-  mkdir -p /run/systemd/system dist/cli/packaging/systemd dist/cli/packaging/sysctl
-  cp /lib/systemd/system/* dist/cli/packaging/systemd
-  touch dist/cli/packaging/sysctl/10-shoal.conf
-  mount -t tmpfs private /lib/systemd
-  cp dist/cli/packaging/shoal /usr/local/bin/systemctl
-  PATH=/usr/local/bin:$PATH
-`;
 
 test('install.sh: an upgrade leaves disabled units disabled', async (t) => {
   const { out } = await onHost(
@@ -129,20 +88,6 @@ for (const way of ['--init', '--token shoal1.x', '--token-file /run/token'])
     );
     t.is(out, '2\n/run/data\n/run/new\n/run/new\n');
   });
-
-test('postinst: the agent starts at boot after each takeover from install.sh', async (t) => {
-  const { out } = await onHost(
-    t,
-    `member /var/lib/shoal
-    for round in 1 2; do
-      units_in_etc /var/lib/shoal
-      postinst
-      [ -f /etc/systemd/system/multi-user.target.wants/shoal.service ]
-      readlink /etc/systemd/system/multi-user.target.wants/shoal.service
-    done`,
-  );
-  t.regex(out, /^((\/usr)?\/lib\/systemd\/system\/shoal.service\n){2}$/);
-});
 
 test('postinst: takes over only if it would find the data', async (t) => {
   const { out, err } = await onHost(
