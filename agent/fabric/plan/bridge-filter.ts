@@ -16,6 +16,7 @@ import {
   versionOf,
 } from '../spec/addresses.ts';
 import type { PortSpec } from '../spec/topology.ts';
+import type { RequestDetours } from './detours.ts';
 import { edgeLinkName } from './edge.ts';
 import { addressesOfHosts, type HostView, macsOf, networkOf, routersOn, vipLinkName } from './host-view.ts';
 import { addElements, chain, familyOf, hookChain, type Lines, table, withSet } from './nftables.ts';
@@ -183,7 +184,7 @@ const claimsOfHosts = (view: HostView): Lines => {
 };
 
 /** By itself it closes every tap. */
-export const bridgeFilter = (view: HostView): string => {
+export const bridgeFilter = (view: HostView, detours: readonly RequestDetours[]): string => {
   const servedTaps = view.localPorts
     .filter(
       (port) =>
@@ -211,6 +212,7 @@ export const bridgeFilter = (view: HostView): string => {
       `ip6 saddr ${serviceAddresses6} drop`,
       'iifname "tap*" goto from_guest',
       edgeAnswersToRouters(view),
+      ...detours.flatMap(({ divert }) => divert),
     ]),
     hookChain('filter', 'input', 0, ['drop']),
     chain('to_uplink', [
@@ -237,6 +239,7 @@ export const bridgeFilter = (view: HostView): string => {
       'arp operation reply oifname . arp daddr ether @routers ether daddr set arp daddr ether',
       // Proxy ARP ignores a check for a duplicate address (RFC 5227), which has no sender. So it gets RFC 7600's dummy.
       'oifname "ed*" arp operation request arp saddr ip 0.0.0.0 arp saddr ip set 192.0.0.8',
+      ...detours.flatMap(({ tag }) => tag),
       'meta mark set iifname map @sender_marks',
       'oifname vmap @receivers',
       'oifname "up*" goto to_uplink',

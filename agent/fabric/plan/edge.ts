@@ -7,10 +7,11 @@ import { asCidr, defaultRoute, edgeTransit, linkLocalOf, transitCidr, versionOf 
 import type { NetworkSpec, PortSpec } from '../spec/topology.ts';
 import { type AttachedPlan, innerLink } from './attachment.ts';
 import { connectionLimits } from './connection-limits.ts';
+import { holderAddresses, repliesToHosts } from './detours.ts';
 import type { Gateway } from './gateway.ts';
-import { addressEntries, type HostView, networkOf } from './host-view.ts';
+import { addressEntries, addressesOfHosts, type HostView, networkOf } from './host-view.ts';
 import { type Link, type NamespacePlan, routeEntry, routingSysctls } from './namespace-plan.ts';
-import { acceptIcmp, hookChain, table } from './nftables.ts';
+import { acceptIcmp, addressSets, hookChain, table } from './nftables.ts';
 
 /** Routing tables up to 255 are the kernel's. */
 const firstTable = 1_000;
@@ -37,10 +38,21 @@ const shadowsOf = (gateways: readonly Gateway[]): { readonly ips: string; readon
     return cidrs.length > 0 && ips ? { ips, clients: [transitCidr, ...cidrs].join(', ') } : [];
   });
 
-const ruleset = (snatAddress: string | undefined, gateways: readonly Gateway[]): string =>
+/** The routers whose replies to hosts go by way of another host. */
+const detoured = (gateways: readonly Gateway[]): Gateway[] =>
+  gateways.filter((gateway) => !gateway.isHolder && repliesToHosts(gateway).length > 0);
+
+const ruleset = (view: HostView, snatAddress: string | undefined, gateways: readonly Gateway[]): string =>
   table('inet shoal', [
-    // Only what is translated is tracked.
+    ...(detoured(gateways).length > 0 ? addressSets('hosts', addressesOfHosts(view)) : []),
     hookChain('filter', 'prerouting', -300, [
+      ...detoured(gateways).flatMap((gateway) =>
+        repliesToHosts(gateway).map(
+          (match) =>
+            `iifname "${gateway.transitLink}" ${match} meta mark set ${view.indexOf(gateway.routerId)}`,
+        ),
+      ),
+      // Only what is translated is tracked.
       `ip saddr ${transitCidr} accept`,
       snatAddress && `ip daddr ${snatAddress} accept`,
       ...shadowsOf(gateways).flatMap(({ ips }) => [
@@ -91,6 +103,8 @@ export const planEdge = (view: HostView, port: PortSpec, gateways: readonly Gate
   const rules = gateways
     .filter(({ routes }) => routes.length > 0)
     .map((gateway) => `iif ${gateway.transitLink} table ${tableOf(gateway)}`);
+  const detours = detoured(gateways).map((gateway) => ({ gateway, mark: view.indexOf(gateway.routerId) }));
+  rules.push(...detours.map(({ mark }) => `fwmark ${mark} table ${firstTable + mark}`));
   const address = [
     ...addressEntries(view, port, dev),
     ...gateways.map(({ transitLink }) => `${edgeTransit[4]}/32 dev ${transitLink}`),
@@ -108,6 +122,11 @@ export const planEdge = (view: HostView, port: PortSpec, gateways: readonly Gate
       const isUsable = gateway && gateway !== ownIp(version)?.address;
       return isUsable ? routeEntry(defaultRoute[version], [{ dev, gateway }]) : [];
     }),
+    ...detours.flatMap(({ gateway, mark }) =>
+      holderAddresses(gateway).map((holder) =>
+        routeEntry(defaultRoute[versionOf(holder)], [{ dev, gateway: holder }], String(firstTable + mark)),
+      ),
+    ),
     ...gateways.flatMap((gateway) => [
       routeEntry(asCidr(gateway.transitAddress), [{ dev: gateway.transitLink }]),
       ...routedIps(gateway).map((ip) =>
@@ -143,7 +162,7 @@ export const planEdge = (view: HostView, port: PortSpec, gateways: readonly Gate
     links: [innerLink(attachment), ...transitLinks],
     entries: { address, route, proxy, rule4: rules, rule6: rules },
     exclusiveProxies: gateways.flatMap(({ localIps }) => localIps.map((ip) => `${ip.address} dev ${dev}`)),
-    ruleset: ruleset(ownIp(4)?.address, gateways),
+    ruleset: ruleset(view, ownIp(4)?.address, gateways),
     limits: limits(view, gateways),
   };
   return { plan, attachments: [attachment] };

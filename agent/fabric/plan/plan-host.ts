@@ -12,7 +12,7 @@ import { type BridgePort, planBridgePorts } from './bridge-ports.ts';
 import { planEdge } from './edge.ts';
 import { knockHeader, planWireguard } from './encryption.ts';
 import type { Failures } from './failures.ts';
-import { gatewayOf, statelessIpsOf } from './gateway.ts';
+import { gatewayOf } from './gateway.ts';
 import { type HostView, localPortsOn, networkOf } from './host-view.ts';
 import type { NamespacePlan } from './namespace-plan.ts';
 import { chain, familyOf, hookChain, withSet } from './nftables.ts';
@@ -100,19 +100,10 @@ export const planHost = (records: HostView, failures: Failures): HostPlan => {
       .flatMap((network) => failures.orNone(`network ${network.id}`, () => planServices(view, network))),
     ...balancers.attached,
   ];
-  const statelessIps = gateways.flatMap((gateway) =>
-    [...statelessIpsOf(gateway), ...gateway.forwardedIps]
-      .map(({ address }) => address)
-      .concat(gateway.routedCidrs)
-      .map((address) => ({
-        networkId: gateway.network.id,
-        address,
-      })),
-  );
   return {
     namespaces: [
       ...planWireguard(view),
-      planSwitch(view, attached, statelessIps, failures),
+      planSwitch(view, attached, gateways, failures),
       ...attached.map(({ plan }) => plan),
     ],
     tunnelFilter: tunnelFilter(view),

@@ -6,10 +6,18 @@ import { type AttachedPlan, type Attachment, innerLink } from './attachment.ts';
 import { hairpinFlows } from './balancer-clients.ts';
 import { hairpinRules } from './balancer-hairpin.ts';
 import { connectionLimits } from './connection-limits.ts';
+import { detourMac, repliesToHosts } from './detours.ts';
 import { nameserversOf, rangeAround } from './dhcp.ts';
 import { forwardingRules } from './forwarding.ts';
 import { type Gateway, routerNamespace, statelessIpsOf } from './gateway.ts';
-import { addressEntries, type HostView, movableAddresses, neighborEntries, networkOf } from './host-view.ts';
+import {
+  addressEntries,
+  addressesOfHosts,
+  type HostView,
+  movableAddresses,
+  neighborEntries,
+  networkOf,
+} from './host-view.ts';
 import {
   type DnsmasqPlan,
   type NamespacePlan,
@@ -18,7 +26,7 @@ import {
   routingSysctls,
 } from './namespace-plan.ts';
 import { nextHopFilter } from './next-hops.ts';
-import { acceptIcmp, hookChain, type Lines, table, withSet } from './nftables.ts';
+import { acceptIcmp, addressSets, hookChain, type Lines, table, withSet } from './nftables.ts';
 import { sealRules } from './seal.ts';
 import { senderMark } from './security-groups.ts';
 
@@ -167,11 +175,21 @@ const translation = (
     localIps.map((ip) => `${ip[key]} : ${view.indexOf(`${ip.address} ${ip.portId} ${ip.fixedAddress}`)}`);
   const forwarding = forwardingRules(gateway.forwardedIps);
   const hairpin = hairpinRules(view, gateway);
+  const detoured = gateway.isHolder ? repliesToHosts(gateway) : [];
+  const limited = withSet(
+    'meta mark set ip daddr map',
+    localIps.map(({ fixedAddress, portId }) => `${fixedAddress} : ${view.indexOf(portId)}`),
+  );
   return [
+    ...(detoured.length > 0 ? addressSets('hosts', addressesOfHosts(view)) : []),
     ...forwarding.chains,
     hookChain('filter', 'prerouting', -300, [
       ...hairpin.tracking,
       ...forwarding.prerouting,
+      // The entry of a request for the fixed address keeps its reply from being translated.
+      ...(enableSnat ? [] : ['iifname "gw*"', `iifname "rt*" ether saddr ${detourMac}`]).map((from) =>
+        withSet(`${from} ct zone set ip daddr map`, zones('fixedAddress'), `${limited} accept`),
+      ),
       untrackedRoutes(router, gateway),
       ...tracking(view, gateway, inside),
       withSet('iifname "tr*" ct zone set ip daddr map', zones('address')),
@@ -188,6 +206,7 @@ const translation = (
       withSet('iifname "tr*" dnat ip to ip daddr map', inward(localIps)),
     ]),
     hookChain('filter', 'forward', 0, [
+      ...detoured.map((match) => `iifname "gw*" oifname "tr*" ${match} accept`),
       'iifname != "rt*" oifname != "rt*" drop',
       enableSnat && 'meta nfproto ipv4 iifname "gw*" drop',
       // NAT skips invalid packets, which would leave with their private address.

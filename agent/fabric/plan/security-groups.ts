@@ -11,6 +11,7 @@ import type { PortSpec, RuleSpec } from '../spec/topology.ts';
 import { switchedFlows } from './balancer-clients.ts';
 import { type ConnectionOwner, connectionLimits } from './connection-limits.ts';
 import { markingChain, noteChains, noteOpened, wasOpened } from './connection-marks.ts';
+import { type Gateway, statelessIpsOf } from './gateway.ts';
 import { addressesOfHosts, bridgeName, type HostView, macsOf, networkOf } from './host-view.ts';
 import {
   acceptIcmp,
@@ -158,7 +159,15 @@ const physicalBridges = (view: HostView): string[] =>
   view.networks.flatMap(({ id, segment }) => (segment.type === 'vxlan' ? [] : `"${bridgeName(view, id)}"`));
 
 /** Only what a filter may need is tracked. The filters of ports drop untracked packets. */
-const tracking = (view: HostView): Lines => [
+const tracking = (view: HostView, gateways: readonly Gateway[]): Lines => [
+  // A detour to the holder, whose switch filters the packet when its router has sent it on.
+  ...['ip daddr @hosts_4', 'ip6 daddr @hosts_6'].map((match) =>
+    withSet(
+      `${match} iifname . ether daddr`,
+      gateways.map(({ network, port }) => `"${bridgeName(view, network.id)}" . ${port.macAddress}`),
+      'notrack accept',
+    ),
+  ),
   ...['ip saddr @hosts_4', 'ip daddr @hosts_4', 'ip6 saddr @hosts_6', 'ip6 daddr @hosts_6'].map((match) =>
     withSet('iifname', physicalBridges(view), `${match} goto track`),
   ),
@@ -168,13 +177,16 @@ const tracking = (view: HostView): Lines => [
   'notrack',
 ];
 
-/** A floating IP or routed prefix whose connections may have entered through another host. Other networks may have the same address. */
-export interface StatelessIp {
-  readonly networkId: string;
-  readonly address: string;
-}
+/** The floating IPs and routed prefixes whose connections may have entered through another host. Other networks may have the same address. */
+const statelessSources = (gateways: readonly Gateway[]): { networkId: string; address: string }[] =>
+  gateways.flatMap((gateway) =>
+    [...statelessIpsOf(gateway), ...gateway.forwardedIps]
+      .map(({ address }) => address)
+      .concat(gateway.routedCidrs)
+      .map((address) => ({ networkId: gateway.network.id, address })),
+  );
 
-export const securityGroups = (view: HostView, statelessIps: readonly StatelessIp[]): string =>
+export const securityGroups = (view: HostView, gateways: readonly Gateway[]): string =>
   table(name, [
     'set secured { type ifname . ether_addr; }',
     ...['senders', 'receivers'].map((map) => `map ${map} { type mark : verdict; }`),
@@ -186,7 +198,7 @@ export const securityGroups = (view: HostView, statelessIps: readonly StatelessI
       // This host may see only their replies. No segment with ACK or RST opens a connection.
       ...[
         ...Map.groupBy(
-          statelessIps,
+          statelessSources(gateways),
           ({ networkId, address }) => `iifname "${bridgeName(view, networkId)}" ${familyOf(address)} saddr`,
         ),
       ].map(([match, ips]) =>
@@ -200,7 +212,7 @@ export const securityGroups = (view: HostView, statelessIps: readonly StatelessI
     ]),
     // Networks may use the same addresses, so each has its own zone. `notrack` does nothing once a zone is set.
     chain('track', [withSet('ct zone set iifname map', networkIndexes(view))]),
-    hookChain('filter', 'prerouting', -300, tracking(view)),
+    hookChain('filter', 'prerouting', -300, tracking(view, gateways)),
     hookChain('filter', 'forward', 0, [
       `meta mark & 0xffff == ${servicesMark} accept`,
       `meta nfproto ipv6 ${neighborDiscovery} accept`,

@@ -7,8 +7,10 @@ import type { AttachedPlan } from './attachment.ts';
 import { bridgeFilter, portFilter, routerLinkFilter } from './bridge-filter.ts';
 import { trackingSysctls } from './connection-limits.ts';
 import { exclusiveAddresses } from './connection-marks.ts';
+import { requestDetours } from './detours.ts';
 import { innerTunnelOf, wireguardNamespace } from './encryption.ts';
 import type { Failures } from './failures.ts';
+import type { Gateway } from './gateway.ts';
 import {
   bridgeName,
   type HostView,
@@ -19,7 +21,7 @@ import {
   uplinkName,
 } from './host-view.ts';
 import { type Link, type NamespacePlan, switchNamespace } from './namespace-plan.ts';
-import { portGroups, type StatelessIp, securityGroups, switchLimits } from './security-groups.ts';
+import { portGroups, securityGroups, switchLimits } from './security-groups.ts';
 import { ifbLinks, shapingOf } from './shaping.ts';
 
 /** The forwarding entries with this address say where broadcast, multicast and unknown unicast go. */
@@ -147,7 +149,7 @@ const linkRules = (view: HostView, failures: Failures): Record<string, string[]>
 export const planSwitch = (
   view: HostView,
   attached: readonly AttachedPlan[],
-  statelessIps: readonly StatelessIp[],
+  gateways: readonly Gateway[],
   failures: Failures,
 ): NamespacePlan => ({
   name: switchNamespace,
@@ -205,7 +207,13 @@ export const planSwitch = (
       ),
     ],
   },
-  ruleset: `${bridgeFilter(view)}\n${securityGroups(view, statelessIps)}`,
+  ruleset: [
+    bridgeFilter(
+      view,
+      gateways.map((gateway) => requestDetours(view, gateway, (network) => segmentLinkNames(view, network))),
+    ),
+    securityGroups(view, gateways),
+  ].join('\n'),
   linkRules: linkRules(view, failures),
   limits: switchLimits(view),
 });

@@ -17,6 +17,7 @@ interface Row extends KernelLink, NextHop {
   readonly pref?: string;
   readonly lladdr: string;
   readonly iif?: string;
+  readonly fwmark?: string;
   readonly src?: string;
   readonly mac: string;
   readonly port?: number;
@@ -34,11 +35,13 @@ interface EntryType {
 const rule = (program: string): EntryType => ({
   program,
   list: 'rule show',
-  read({ iif, src, table }) {
+  read({ iif, fwmark, src, table }) {
+    if (fwmark) return `fwmark ${Number(fwmark)} table ${table}`;
     if (iif) return `iif ${iif} table ${table}`;
     return src === 'all' ? [] : `from ${src} table ${table}`;
   },
-  add: (entry) => `rule add ${entry}`,
+  // A mark picks some of the packets that another rule matches too.
+  add: (entry) => `rule add ${entry} priority ${entry.startsWith('fwmark') ? 1 : 2}`,
   remove: 'rule delete',
 });
 

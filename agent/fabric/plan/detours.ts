@@ -1,0 +1,76 @@
+/**
+ * A request for a routed prefix enters through the holder, and the server's own host sends the reply. Two parts of the
+ * way back keep state and so must have seen the request. Each gets a detour (docs/design/data-plane.md#detours).
+ */
+import { defaultRoute, versionOf } from '../spec/addresses.ts';
+import type { FloatingIpSpec, NetworkSpec } from '../spec/topology.ts';
+import type { Gateway } from './gateway.ts';
+import { type HostView, networkOf } from './host-view.ts';
+import { familyOf, type Lines, withSet } from './nftables.ts';
+
+/** The source of frames that must pass the router on the server's host. */
+export const detourMac = 'fa:16:3f:00:00:01';
+
+export type RequestDetours = Record<'tag' | 'divert', Lines>;
+
+/**
+ * For the bridge filter. Without SNAT, the router on a server's host would translate the reply from a fixed address
+ * that has a floating IP. So the holder tags such requests, and the server's host hands them to its router.
+ *
+ * Only the holder can tell them from requests that it has translated itself, as for a port that has just moved.
+ */
+export const requestDetours = (
+  view: HostView,
+  gateway: Gateway,
+  linksOf: (network: NetworkSpec) => string[],
+): RequestDetours => {
+  const router = view.routers.find(({ id }) => id === gateway.routerId);
+  if (!router || gateway.enableSnat) return { tag: [], divert: [] };
+  const translated = new Set([...gateway.localIps, ...gateway.movingIps, ...gateway.virtualIps]);
+  const remoteIps = gateway.isHolder ? router.floatingIps.filter((ip) => !translated.has(ip)) : [];
+  const inner = gateway.routedCidrs.filter((cidr) => versionOf(cidr) === 4 && cidr !== defaultRoute[4]);
+  const rules = router.interfaces
+    .filter((port) => port.adminStateUp)
+    .map((port) => {
+      const network = networkOf(view, port);
+      const links = linksOf(network).map((name) => `"${name}"`);
+      const to = (ips: readonly FloatingIpSpec[], then: string): string | false =>
+        withSet(
+          'ip daddr',
+          ips.flatMap((ip) => (network.ports.some(({ id }) => id === ip.portId) ? ip.fixedAddress : [])),
+          then,
+        );
+      const tag = to(remoteIps, `${withSet('ip saddr !=', inner) || ''} ether saddr set ${detourMac}`);
+      const divert = to(gateway.localIps, `ether daddr set ${port.macAddress}`);
+      return {
+        tag: tag && withSet(`iifname "rt${view.indexOf(port.id)}" oifname`, links, tag),
+        divert: divert && withSet(`ether saddr ${detourMac} iifname`, links, divert),
+      };
+    });
+  return { tag: rules.map(({ tag }) => tag), divert: rules.map(({ divert }) => divert) };
+};
+
+/** The router's external address of each IP version, by which other hosts reach the holder. */
+export const holderAddresses = ({ port, shadowedCidrs }: Gateway): string[] =>
+  shadowedCidrs.length > 0
+    ? []
+    : [4, 6].flatMap(
+        (version) => port.fixedIps.find(({ address }) => versionOf(address) === version)?.address ?? [],
+      );
+
+/**
+ * Matches what may be a reply to one of the cluster's hosts. Only the holder's switch knows whether it is, so it leaves
+ * by way of the holder. TCP and ICMP show that in the packet. The table needs the address sets `hosts`.
+ */
+export const repliesToHosts = (gateway: Gateway): string[] => {
+  const { virtualIps, forwardedIps, routedCidrs } = gateway;
+  const sources = [...virtualIps, ...forwardedIps].map(({ address }) => address).concat(routedCidrs);
+  return holderAddresses(gateway).flatMap(
+    (address) =>
+      withSet(
+        `${familyOf(address)} daddr @hosts_${versionOf(address)} ${familyOf(address)} saddr`,
+        sources.filter((source) => versionOf(source) === versionOf(address)),
+        'meta l4proto != { 1, 6, 58 }',
+      ) || [],
+  );
+};
