@@ -125,11 +125,20 @@ const proxyAddresses = (
     ),
   );
 
+/** What guests send to these has SNAT on any router, or the reply would go straight back from the fixed address. */
+const publicAddresses = ({ floatingIps, forwardedIps = [] }: RouterSpec): string[] =>
+  [...floatingIps, ...forwardedIps].map(({ address }) => address);
+
 /**
  * Only what is translated is tracked. It is marked for the connection limits: with the local port and the direction,
  * or with the router for what belongs to no port.
  */
-const tracking = (view: HostView, gateway: Gateway, inside: readonly RouterLink[]): Lines => {
+const tracking = (
+  view: HostView,
+  router: RouterSpec,
+  gateway: Gateway,
+  inside: readonly RouterLink[],
+): Lines => {
   const { localIps, localPorts, routerId } = gateway;
   const senders = inside.flatMap(({ name, network }) =>
     localPorts
@@ -148,7 +157,8 @@ const tracking = (view: HostView, gateway: Gateway, inside: readonly RouterLink[
     'meta nfproto ipv6 notrack accept',
     'iifname "gw*" notrack accept',
     withSet(`iifname "rt*" ${proxies ? `${proxies} ` : ''}ip daddr`, cidrs, 'notrack accept'),
-    !gateway.enableSnat && `iifname "rt*" ${withSet('ip saddr !=', translated) || ''} notrack accept`,
+    !gateway.enableSnat &&
+      `iifname "rt*" ${withSet('ip saddr !=', translated) || ''} ${withSet('ip daddr !=', publicAddresses(router)) || ''} notrack accept`,
     `iifname "rt*" meta mark set ${senderMark(view.indexOf(routerId))}`,
     withSet('meta mark set iifname . ether saddr map', senders),
     `iifname "tr*" meta mark set ${view.indexOf(routerId)}`,
@@ -191,7 +201,7 @@ const translation = (
         withSet(`${from} ct zone set ip daddr map`, zones('fixedAddress'), `${limited} accept`),
       ),
       untrackedRoutes(router, gateway),
-      ...tracking(view, gateway, inside),
+      ...tracking(view, router, gateway, inside),
       withSet('iifname "tr*" ct zone set ip daddr map', zones('address')),
       withSet('iifname "rt*" ct zone set ip saddr map', zones('fixedAddress')),
       withSet('iifname "tr*" ip daddr set ip daddr map', inward(statelessIps), 'notrack'),
@@ -225,7 +235,9 @@ const translation = (
         ({ cidr, address }) => `ip saddr ${edgeTransit[4]} ip daddr ${cidr} snat ip to ${address}`,
       ),
       withSet('oifname "tr*" snat ip to ip saddr map', outward(localIps)),
-      enableSnat && `oifname "tr*" snat ip to ${transitAddress}`,
+      enableSnat
+        ? `oifname "tr*" snat ip to ${transitAddress}`
+        : withSet('oifname "tr*" ip daddr', publicAddresses(router), `snat ip to ${transitAddress}`),
     ]),
   ];
 };
