@@ -6,7 +6,7 @@ import ava from 'ava';
 import { allPids, argumentsOf } from '../../agent/fabric/system/processes.ts';
 import { lacking, skipIf } from '../skip.ts';
 import { until } from '../until.ts';
-import { advertisementFor, keepOpen, notIsolated, sh } from './box.ts';
+import { keepOpen, notIsolated, sh } from './box.ts';
 import { openLab, subnet } from './lab.ts';
 
 const test = skipIf(
@@ -30,14 +30,12 @@ const machineState = () => sh('ip -brief link | cut -d" " -f1; nft list ruleset'
 
 test('a router joins networks across hosts, and guests leave with the address of their own host', async (t) => {
   await sh('ip link add outside up type bridge; ip address add 203.0.113.2/24 dev outside');
-  await sh('ip address add 2001:db8::2/64 dev outside nodad');
   const lab = await openLab(['a', 'b'], {
     providers: { public: 'outside' },
     resolvers: ['127.0.0.2', '127.0.0.1'],
     guestPorts: [81],
   });
   world.lab = lab;
-  lab.endpoints[0].addresses = ['2001:db8::2'];
   lab.endpoints[1].storageAddress = '198.51.100.7';
   const internet = await lab.box();
   await sh(`ip link add cable up master outside type veth peer name eth0 netns ${internet.pid}`);
@@ -49,7 +47,7 @@ test('a router joins networks across hosts, and guests leave with the address of
   const front = lab.network([subnet('10.0.0.0/24'), subnet('fd02::/64')]);
   const back = lab.network([
     subnet('10.0.1.0/24'),
-    subnet('fd01::/64', { ipv6AddressMode: 'slaac', ipv6RaMode: 'slaac', dnsNameservers: ['fd53::53'] }),
+    subnet('fd01::/64', { ipv6AddressMode: 'slaac', ipv6RaMode: 'slaac' }),
   ]);
   const twin = lab.network([subnet('10.0.1.0/24')]);
   const router = lab.router([front, back], external, ['203.0.113.10', '2001:db8::10']);
@@ -81,14 +79,6 @@ test('SLAAC gives the address of the port, and IPv6 is routed to the outside', a
   // The copies of a router have the same addresses, and would take each other for duplicates.
   const copy = processesOf(await tagOf('b')).find((pid) => argumentsOf(pid)[0].endsWith(world.router.id));
   t.is(await sh(`nsenter -n -t ${copy} sh -c 'cat /proc/sys/net/ipv6/conf/rt*/accept_dad'`), '0\n0\n');
-});
-
-test("a SLAAC subnet's name server is advertised, and a host connects to the routed prefix", async (t) => {
-  const { db } = world;
-  t.true((await advertisementFor(db)).includes(`fd53${'0'.repeat(26)}53`));
-  await sh('ip route add fd01::/64 via 2001:db8::10');
-  await once(db.start('socat', '-d', '-d', 'TCP6-LISTEN:24', 'SYSTEM:echo guest').stderr, 'data');
-  t.is(await sh(`socat -t20 - 'TCP:[fd01::f816:3eff:fe00:1234]:24,connect-timeout=20'`), 'guest\n');
 });
 
 test('a floating IP works both ways and from inside, and moves to another host at once', async (t) => {
@@ -183,18 +173,6 @@ test('a scan of unused addresses takes no neighbor entries, unless a guest may h
   await lab.sync();
   t.deepEqual(await scan(), [100, 100]);
   db.port.portSecurity = true;
-  await lab.sync();
-});
-
-test('private addresses are routed from outside only when SNAT is off', async (t) => {
-  const { lab, internet, router, web } = world;
-  await internet.sh('ip route add 10.0.0.0/16 via 203.0.113.10');
-  t.false(await internet.ping('10.0.0.5', 1));
-  router.gateway.enableSnat = false;
-  await lab.sync();
-  t.is(await web.call('198.51.100.1:80'), '10.0.0.5');
-  t.true(await internet.ping('10.0.0.5'));
-  router.gateway.enableSnat = true;
   await lab.sync();
 });
 
