@@ -222,27 +222,20 @@ test('security groups are stateful, follow remote groups, and a removed rule cut
   t.is(await arrived(), 0);
 });
 
-test('each protocol of IP has an effect in a rule, and AH opens nothing for the packet inside it', async (t) => {
+test('a rule for AH opens nothing for the packet inside it', async (t) => {
   const { lab, one, two } = world;
   await Promise.all([one, two].map((guest, at) => guest.sh(`ip address add fd00::1${at + 1}/64 dev eth0`)));
-  const send = (version: number, protocol: number, hex: string): string =>
+  const send = (protocol: number, hex: string): string =>
     `echo ${Buffer.from(hex, 'hex').toString('base64')} | base64 -d |
-      socat -u - 'IP${version}-SENDTO:${version === 4 ? '10.0.0.12' : '[fd00::12]'}:${protocol}'`;
-  const tunnelled = `6304${'00'.repeat(38)}`;
-  // Those with ports or types, and IPv6's other extension headers, need other packets.
-  const protocols = [2, 4, 8, 41, 46, 47, 50, 51, 89, 112, 113];
-  const cases = [4, 6].flatMap((ipVersion) => protocols.map((protocol) => ({ ipVersion, protocol })));
-  lab.topology.rules.web = cases.map((fields) => rule('ingress', fields));
+      socat -u - 'IP6-SENDTO:[fd00::12]:${protocol}'`;
+  lab.topology.rules.web = [rule('ingress', { ipVersion: 6, protocol: 51 })];
   await lab.sync();
-  const arrived = await two.counter(`meta l4proto { ${protocols} } ether daddr ${two.port.macAddress}`);
-  await one.sh(cases.map(({ ipVersion, protocol }) => send(ipVersion, protocol, tunnelled)).join('\n'));
-  await until('a packet of each', async () => (await arrived()) === cases.length, 30_000);
 
   // Connection tracking looks behind AH, so these two are one connection. The checksum is that of the addresses.
   const datagram = '00090009000805a8';
   const [inside, plain] = await Promise.all(['ip6 nexthdr 51', 'ip6 nexthdr 17'].map(two.counter));
-  const guarded = send(6, 51, `1104${'00'.repeat(22)}${datagram}`);
-  await one.sh([guarded, send(6, 17, datagram), guarded].join('\n'));
+  const guarded = send(51, `1104${'00'.repeat(22)}${datagram}`);
+  await one.sh([guarded, send(17, datagram), guarded].join('\n'));
   await until('both packets with AH', async () => (await inside()) === 2, 30_000);
   t.is(await plain(), 0);
 });

@@ -22,6 +22,9 @@ const allowedBits = { egress: 2, ingress: 4 };
 const generationStep = 8;
 export const generationCount = 2 ** 32 / generationStep;
 
+/** DCCP and UDP-Lite. New kernels track them without their ports, so one connection stands for all between two addresses. */
+export const untrackedPortProtocols = [33, 136];
+
 export const noteOpened = 'ct mark set ct mark | 1';
 export const wasOpened = 'ct mark & 1 == 1';
 
@@ -82,6 +85,8 @@ export const markingChain = (
     `jump ${rules}`,
     // A rule for an ICMP type allows one packet, which may be an error about a connection of any protocol.
     // So does one for AH, which in IPv6 shares its connection with the same packets without AH.
-    ...ownEnd(`meta l4proto != 1 meta l4proto != 51 meta l4proto != 58 goto note_${direction}`),
+    ...ownEnd(
+      `${[1, 51, 58, ...untrackedPortProtocols].map((protocol) => `meta l4proto != ${protocol}`).join(' ')} goto note_${direction}`,
+    ),
   ]);
 };

@@ -10,7 +10,13 @@ import { serviceMac } from '../spec/addresses.ts';
 import type { PortSpec, RuleSpec } from '../spec/topology.ts';
 import { switchedFlows } from './balancer-clients.ts';
 import { type ConnectionOwner, connectionLimits } from './connection-limits.ts';
-import { markingChain, noteChains, noteOpened, wasOpened } from './connection-marks.ts';
+import {
+  markingChain,
+  noteChains,
+  noteOpened,
+  untrackedPortProtocols,
+  wasOpened,
+} from './connection-marks.ts';
 import { type Gateway, statelessIpsOf } from './gateway.ts';
 import { addressesOfHosts, bridgeName, type HostView, macsOf, networkOf } from './host-view.ts';
 import {
@@ -50,6 +56,9 @@ const protocolMatches = ({ ipVersion, protocol, portMin, portMax }: RuleSpec): s
   if (!icmpProtocols.includes(protocol))
     return [
       `${sameProtocol} ct original proto-dst >= ${portMin} ct original proto-dst <= ${portMax ?? portMin}`,
+      ...(untrackedPortProtocols.includes(protocol) ? ['original th dport', 'reply th sport'] : []).map(
+        (port) => `meta l4proto ${protocol} ct direction ${port} { ${portMin}-${portMax ?? portMin} }`,
+      ),
     ];
   const code = portMax === null ? '' : `@th,8,8 ${portMax}`;
   return [`meta l4proto ${protocol} @th,0,8 ${portMin} ${code}`, `${sameProtocol} ct direction reply`];
