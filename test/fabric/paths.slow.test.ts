@@ -9,7 +9,7 @@ import { createInterface } from 'node:readline';
 import ava from 'ava';
 import { lacking, skipIf } from '../skip.ts';
 import { keepOpen, notIsolated, sh } from './box.ts';
-import { openLab, subnet } from './lab.ts';
+import { openLab, subnet, withoutAudits } from './lab.ts';
 import type { Call, Results } from './peer.ts';
 
 const test = skipIf(
@@ -60,7 +60,7 @@ const build = async (): Promise<void> => {
   await sh(`ip link add outside up type bridge; ip address add 203.0.113.2/24 dev outside
     ip address add 2001:db8::2/64 dev outside nodad; ${routesVia('203.0.113.10', '2001:db8::10')}
     ip route add fd09::/64 via 2001:db8::11`);
-  const lab = await openLab(['a', 'b'], { providers: { public: 'outside' } });
+  const lab = await openLab(['a', 'b'], { providers: { public: 'outside' }, runtime: withoutAudits() });
   world.lab = lab;
   for (const endpoint of lab.endpoints) endpoint.addresses = ['203.0.113.2', '2001:db8::2'];
   const { internet, external } = await lab.outside();
@@ -201,6 +201,8 @@ for (const hasSnat of [true, false])
     if (!world.lab) await build();
     world.router.gateway.enableSnat = hasSnat;
     await check(t, ['tcp', 'udp', 'fragments', 'icmp']);
+    for (const host of Object.values(world.lab.hosts))
+      for (let turn = 0; turn < 8; turn++) t.deepEqual(await host.audit(), []);
   });
 
 /** Gives the floating IPs to the two servers that have had one, and none to a server beyond the list. */
@@ -216,6 +218,7 @@ const associate = (...addresses: string[]): void => {
 
 for (const hasSnat of [true, false])
   test(`${hasSnat ? 'with' : 'without'} SNAT, running flows follow floating IPs that go, come and move`, async (t) => {
+    if (!world.lab) await build();
     const addresses = world.bound.map(({ address }) => address);
     world.router.gateway.enableSnat = hasSnat;
     for (const next of [[], addresses.toReversed(), addresses]) {
@@ -225,7 +228,10 @@ for (const hasSnat of [true, false])
   });
 
 test('a host that still translates for a server that has left ends none of its connections', async (t) => {
-  const { lab, internet, bound } = world;
+  if (!world.lab) await build();
+  const { lab, router, internet, bound } = world;
+  router.gateway.enableSnat = false;
+  await lab.sync();
   const [guest] = bound;
   await guest.listen(22);
   const echoes = await keepOpen(internet, `${guest.address}:22`);
