@@ -236,15 +236,16 @@ test('a host that still translates for a server that has left ends none of its c
   await guest.listen(22);
   const echoes = await keepOpen(internet, `${guest.address}:22`);
   guest.port.targetHostId = 'b';
-  await lab.hosts.b.plug(guest.port, { kind: 'veth', peerName: 'eth0' });
-  await lab.sync();
+  // `sync` would have the hosts read another of the networks.
+  const plug = (hostId: string) => lab.hosts[hostId].plug(guest.port, { kind: 'veth', peerName: 'eth0' });
+  await Promise.all(['a', 'b'].map(plug));
   await guest.sh('ip link set eth0 down; ip address flush dev eth0; ip link set eth0 name old');
   await lab.wire('b', guest.port, guest);
   // Any frame from the guest tells the bridges where it is.
   await guest.sh('echo | socat -u - UDP-SENDTO:10.0.0.255:9,broadcast');
   await lab.stop('a');
   Object.assign(guest.port, { hostId: 'b', targetHostId: null });
-  await lab.sync();
+  await plug('b');
   await internet.sh(`ip neighbor replace ${guest.address} lladdr ${lab.snatPorts.a.macAddress} dev eth0`);
   t.true(await echoes());
 });
