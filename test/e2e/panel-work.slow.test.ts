@@ -15,7 +15,7 @@ import {
 } from './steps.ts';
 
 const { panels, test } = panelSuite({ hosts: 1, hasFakeHypervisor: true });
-const bucket = '/v1/AUTH_PROJECT/work';
+const bucket = '/v1/AUTH_PROJECT/inbox';
 const namesIn = async (page) => (await request(page, 'GET', `${bucket}?format=json`)).map(({ name }) => name);
 
 test('neither a switch of project nor a logout cuts work off unasked', async (t) => {
@@ -23,11 +23,11 @@ test('neither a switch of project nor a logout cuts work off unasked', async (t)
   await panels.cloud.shoalOk('role', 'add', 'member', '--user', 'admin', '--project', 'other');
   const page = await panels.as('admin');
   await request(page, 'PUT', bucket);
-  await visit(page, 'objects/work');
+  await visit(page, 'objects/inbox');
   const projects = page.locator('.project-switch select');
   const [asked, released] = [Promise.withResolvers(), Promise.withResolvers()];
   // The first request only asks whether the object exists, so no transfer is shown yet.
-  await page.route('**/work/file*', async (route) => {
+  await page.route('**/inbox/file*', async (route) => {
     asked.resolve();
     await released.promise;
     await route.continue();
@@ -56,7 +56,7 @@ test('neither a switch of project nor a logout cuts work off unasked', async (t)
 test('names keep their spaces, and a rule takes a single address', async (t) => {
   const page = await panels.as('admin');
   await request(page, 'PUT', bucket);
-  await visit(page, 'objects/work');
+  await visit(page, 'objects/inbox');
   await uploadFiles(page, fileOf(' a  b', 'x'));
   // biome-ignore lint/performance/useDomNodeTextContent: what is rendered is the point.
   t.true((await row(page, 'a b').locator('.name').innerText()).includes(' a  b'));
