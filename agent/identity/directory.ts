@@ -18,6 +18,7 @@ import { type InferenceRules, type Inferences, openInferences } from './inferenc
 import { cacheEntriesMax } from './limits.ts';
 import { type NamedRecords, openNamed } from './named.ts';
 import type {
+  AccessRuleRow,
   ApplicationCredentialRow,
   CredentialRow,
   DomainRow,
@@ -71,6 +72,8 @@ export interface Directory extends Readers {
   readonly roles: NamedRecords<RoleRow>;
   /** In the scope of their user. */
   readonly applications: NamedRecords<ApplicationCredentialRow>;
+  /** By user and id. */
+  readonly accessRules: Registers<AccessRuleRow>;
   readonly credentials: Credentials;
   readonly trusts: Trusts;
   readonly configs: Registers<DomainConfig>;
@@ -236,6 +239,7 @@ export const openDirectory = ({
     ...records,
     ...readers,
     rolesOn: (userId, target) => rolesOn(readers, userId, target),
+    accessRules: tables.registers({ name: 'identity.access-rule' }),
     credentials,
     trusts,
     configs,

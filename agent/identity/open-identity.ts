@@ -270,7 +270,7 @@ export const openIdentity = async (
     serveProviderTrial,
   ])
     serve(context);
-  serveApplicationCredential(context, { tables });
+  serveApplicationCredential(context);
   serveEc2(context, ec2);
   serveTotp(context, guess);
   serveOauth(context, oauth);

@@ -113,6 +113,8 @@ export interface RoleRow {
   readonly extra: Extra;
 }
 
+export type AccessRuleRow = AccessRule & { readonly id: string };
+
 export interface ApplicationCredentialRow {
   readonly id: string;
   readonly name: string;
@@ -127,7 +129,7 @@ export interface ApplicationCredentialRow {
   readonly expiresAtMs: number | null;
   /** May it make and delete credentials? */
   readonly unrestricted: boolean;
-  readonly accessRules?: readonly (AccessRule & { readonly id: string })[];
+  readonly accessRules?: readonly AccessRuleRow[];
   /** Present: it is an OAuth access token of this consumer, and `secret` is that secret itself (see oauth.ts). */
   readonly consumerId?: string;
 }

@@ -13,7 +13,7 @@ import { notFound } from './error.ts';
 import { type Actor, actorKey, type Grant, type Target } from './grants.ts';
 import { journalMembers } from './group-journal.ts';
 import { mustBeMutable } from './immutable.ts';
-import { readsMax } from './limits.ts';
+import { credentialsMax, readsMax } from './limits.ts';
 import type { NamedRecords } from './named.ts';
 import type { ProjectRow, RoleRow } from './records.ts';
 import type { RoleJournalParts } from './role-journal.ts';
@@ -42,6 +42,8 @@ export const removeUser = async ({ directory, lockout, formats }: ActorParts, id
   await directory.changing('user', id, () => directory.users.delete(user.domainId, id));
   await takeFrom(directory, { kind: 'user', id });
   await removeCredentials(directory, id, () => true);
+  const { entries } = await directory.accessRules.range(id, { limit: credentialsMax });
+  await mapLimit(entries, readsMax, ({ row }) => directory.accessRules.change(id, row.id, () => undefined));
   await lockout.forget(id);
 };
 

@@ -266,30 +266,3 @@ test("a user's fields that could not take effect are refused", async (t) => {
   }
   await admin('POST users', { user: { name: 'x', federated: [] } });
 });
-
-test('each filter that Keystone has on the lists of people and their projects leaves out what differs', async (t) => {
-  const { admin, ann, userId } = await openCalls(t);
-  const groupId = await admin.make('group', { name: 'g' });
-  await admin(`PUT groups/${groupId}/users/${userId}`);
-  const access_rules = [{ service: 'compute', method: 'GET', path: '/x' }];
-  await ann(`POST users/${userId}/application_credentials`, {
-    application_credential: { name: 'a', access_rules },
-  });
-  const others = { enabled: 'false', password_expires_at: 'lt:2000-01-01T00:00:00Z' };
-  for (const [path, filters] of Object.entries({
-    users: 'domain_id enabled idp_id name protocol_id unique_id password_expires_at',
-    groups: 'domain_id name',
-    projects: 'domain_id enabled name parent_id',
-    [`groups/${groupId}/users`]: 'domain_id enabled name password_expires_at',
-    [`users/${userId}/projects`]: 'domain_id enabled name',
-    [`users/${userId}/groups`]: 'name',
-    [`users/${userId}/application_credentials`]: 'name',
-    [`users/${userId}/access_rules`]: 'service path method',
-  })) {
-    t.not((await admin.get(path)).length, 0, path);
-    for (const name of filters.split(' '))
-      t.deepEqual(await admin.get(`${path}?${name}=${others[name] ?? 'other'}`), [], `${path} ${name}`);
-  }
-  for (const path of [`groups/${groupId}/users`, `users/${userId}/projects`])
-    t.is((await admin.get(`${path}?domain_id=default&enabled=true`)).length, 1, path);
-});

@@ -9,20 +9,18 @@ import { mapLimit } from '../../base/map-limit.ts';
 import type { Call } from '../../http/frame.ts';
 import { type Principal, principalOf } from '../../http/port.ts';
 import { callerName } from '../../http/request-shares.ts';
-import type { Registers, Tables } from '../../table/port.ts';
 import type { IdentityContext } from '../context.ts';
 import { isDefined } from '../effective.ts';
 import { badRequest, forbidden, notFound } from '../error.ts';
 import { withImplied } from '../inference.ts';
 import { credentialsMax, readsMax } from '../limits.ts';
 import { nameKey } from '../named.ts';
-import type { ApplicationCredentialRow } from '../records.ts';
+import type { AccessRuleRow, ApplicationCredentialRow } from '../records.ts';
 import { hashSecret, newSecret } from '../secret.ts';
 import { parseEnd } from './end.ts';
 import { listed } from './list-dialect.ts';
 import { selfOf } from './render.ts';
 
-type AccessRuleRow = NonNullable<ApplicationCredentialRow['accessRules']>[number];
 type Asked = BodyOf<typeof identityRoutes.application.create>['application_credential'];
 
 /** What a token of a restricted application credential may not do. Throws FORBIDDEN. */
@@ -48,13 +46,10 @@ const showEnd = (atMs: number | null): string | null => {
   return `${new Date(atMs).toISOString().slice(0, 19)}.${String(micro).padStart(6, '0')}`;
 };
 
-export const serveApplicationCredential = (
-  context: IdentityContext,
-  { tables }: { readonly tables: Tables },
-): void => {
+export const serveApplicationCredential = (context: IdentityContext): void => {
   const { http, directory, passwords, runtime } = context;
   const { application, accessRule } = identityRoutes;
-  const rules: Registers<AccessRuleRow> = tables.registers({ name: 'identity.access-rule' });
+  const rules = directory.accessRules;
 
   const rulesOf = async (userId: string): Promise<readonly AccessRuleRow[]> =>
     (await rules.range(userId, { limit: credentialsMax })).entries.map(({ row }) => row);

@@ -38,7 +38,8 @@ const comparers: Record<(typeof comparisons)[number], (value: string, wanted: st
 const compares = (value: Field, operator: string, wanted: string): boolean => {
   const blind = operator.startsWith('i');
   const compare = entryOf(comparers, blind ? operator.slice(1) : operator);
-  if (!compare || typeof value !== 'string') return true;
+  if (!compare || typeof value === 'boolean') return true;
+  if (value === null) return false;
   return blind ? compare(value.toLowerCase(), wanted.toLowerCase()) : compare(value, wanted);
 };
 
