@@ -91,8 +91,7 @@ export const startCloud = async () => {
 export const addCallers = async ({ must, logIn, admin }) => {
   const make = async (kind, fields) =>
     (await must(admin, 'POST', `/identity/v3/${kind}s`, { [kind]: fields }))[kind].id;
-  const { roles } = await must(admin, 'GET', '/identity/v3/roles');
-  const roleId = (name) => roles.find((role) => role.name === name).id;
+  const roleId = async (name) => (await must(admin, 'GET', `/identity/v3/roles?name=${name}`)).roles[0].id;
   const [domain, farDomain] = [await make('domain', { name: 'near' }), await make('domain', { name: 'far' })];
   const project = await make('project', { name: 'victim', domain_id: domain });
   const otherProject = await make('project', { name: 'other', domain_id: domain });
@@ -113,7 +112,7 @@ export const addCallers = async ({ must, logIn, admin }) => {
     await must(
       admin,
       'PUT',
-      `/identity/v3/${id ? `${kind}s/${id}` : kind}/users/${user}/roles/${roleId(role)}`,
+      `/identity/v3/${id ? `${kind}s/${id}` : kind}/users/${user}/roles/${await roleId(role)}`,
     );
     return withKey(
       await logIn(
@@ -148,5 +147,5 @@ export const addCallers = async ({ must, logIn, admin }) => {
     }),
     admin: await withKey(admin, 'admin'),
   };
-  return { callers, addCaller: add, domain, memberRole: roleId('member') };
+  return { callers, addCaller: add, domain, memberRole: await roleId('member') };
 };

@@ -349,26 +349,37 @@ test.serial(
   },
 );
 
-test.serial("a staff role on a tenant's project gives no more than on the project admin", async (t) => {
-  const { admin, member } = callers;
-  const { role } = await cloud.must(admin, 'POST', '/identity/v3/roles', { role: { name: 'on-call' } });
-  await cloud.must(admin, 'PUT', `/identity/v3/roles/${role.id}/implies/${staffRoleIds.operator}`);
-  callers.local = await addCaller('local', 'auditor', 'project', member.project);
-  const { user } = callers.local;
-  t.teardown(() => delete callers.local);
-  const inherited = `OS-INHERIT/domains/${known.domain}/users/${user}/roles/${role.id}/inherited_to_projects`;
-  await cloud.must(admin, 'PUT', `/identity/v3/${inherited}`);
-  // Identity shows every user the project that its token is for.
-  const closed = cases.filter(({ title, may }) => !may.includes('auditor') && !title.startsWith('identity'));
-  const problems = [];
-  for (const { title, request } of closed) {
-    const answer = await send('local', request, victim);
-    if (!isRefusal(answer)) problems.push(`${title} does not refuse ${answer.told}`);
-  }
-  report(t, problems);
-  const image = await cloud.must(callers.local, 'GET', await victim.fill('/image/v2/images/$image'));
-  t.like(image, { owner: member.project, locations: undefined });
-});
+test.serial(
+  "a role that does not imply reader gives no more on a tenant's project than auditor",
+  async (t) => {
+    const { admin, member } = callers;
+    const addRole = async (name) =>
+      (await cloud.must(admin, 'POST', '/identity/v3/roles', { role: { name } })).role.id;
+    const [onCall] = [await addRole('on-call'), await addRole('billing')];
+    await cloud.must(admin, 'PUT', `/identity/v3/roles/${onCall}/implies/${staffRoleIds.operator}`);
+    const holders = ['auditor', 'billing'].map((role) => [`local-${role}`, role]);
+    for (const [who, role] of holders) {
+      callers[who] = await addCaller(who, role, 'project', member.project);
+      t.teardown(() => delete callers[who]);
+    }
+    const { user } = callers['local-auditor'];
+    const inherited = `OS-INHERIT/domains/${known.domain}/users/${user}/roles/${onCall}/inherited_to_projects`;
+    await cloud.must(admin, 'PUT', `/identity/v3/${inherited}`);
+    // Identity shows every user the project that its token is for.
+    const closed = cases.filter(
+      ({ title, may }) => !may.includes('auditor') && !title.startsWith('identity'),
+    );
+    const problems = [];
+    for (const { title, request } of closed)
+      for (const [, answer] of await sendAll(holders.map(([who]) => [who, request])))
+        if (!isRefusal(answer)) problems.push(`${title} does not refuse ${answer.told}`);
+    report(t, problems);
+    for (const [who] of holders) {
+      const image = await cloud.must(callers[who], 'GET', await victim.fill('/image/v2/images/$image'));
+      t.like(image, { owner: member.project, locations: undefined });
+    }
+  },
+);
 
 test.serial('no declared secret shows in an answer, the journal or the log', async (t) => {
   const owner = await addCaller('planter', 'member', 'project', callers.member.project);

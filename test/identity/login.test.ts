@@ -139,6 +139,49 @@ test('login: every wrong way in is the same 401', async (t) => {
   t.is((await host.call('POST', '/v3/auth/tokens', { body: byId })).status, 201);
 });
 
+test('login: no state of an account shows to a caller without its password, wherever one is asked for', async (t) => {
+  const { host, asAdmin } = await openHost(t, { lockoutFailures: 1, guessesPerMinute: 1000 });
+  const make = async (kind: string, fields) =>
+    (await asAdmin('POST', `/v3/${kind}s`, { [kind]: fields })).body[kind].id;
+  const states = {
+    open: { options: { ignore_lockout_failure_attempts: true } },
+    'locked by the first try': {},
+    disabled: { enabled: false },
+    'without a password': { password: null },
+    'with a fixed password': { options: { lock_password: true } },
+    'with a second factor': {
+      options: { multi_factor_auth_enabled: true, multi_factor_auth_rules: [['password', 'totp']] },
+    },
+    'in a disabled domain': { domain_id: await make('domain', { name: 'closed', enabled: false }) },
+    'with an expired password': { domain_id: await make('domain', { name: 'strict' }) },
+  };
+  await asAdmin('PUT', `/v3/domains/${states['with an expired password'].domain_id}/config`, {
+    config: { security_compliance: { change_password_upon_first_use: true } },
+  });
+  const answersTo = async (id: string, name: string, domainId = 'default') => {
+    const login = (user, more = {}) => {
+      const proofs = { password: { user: { ...user, password: 'wrong' } }, ...more };
+      return ['/v3/auth/tokens', { auth: { identity: { methods: Object.keys(proofs), ...proofs } } }];
+    };
+    const answers = [];
+    for (const [path, body] of [
+      login({ id }),
+      login({ name, domain: { id: domainId } }),
+      login({ id }, { totp: { user: { id, passcode: '000000' } } }),
+      [`/v3/users/${id}/password`, { user: { original_password: 'wrong', password: 'other' } }],
+      login({ id }),
+    ])
+      answers.push((await host.call('POST', path, { body })).body);
+    return answers;
+  };
+  const toUnknown = await answersTo('0'.repeat(32), 'nobody');
+  t.deepEqual(toUnknown, Array(toUnknown.length).fill({ error: refused }));
+  for (const [name, fields] of Object.entries(states)) {
+    const id = await make('user', { name, password: 'secret', ...fields });
+    t.deepEqual(await answersTo(id, name, fields.domain_id), toUnknown, name);
+  }
+});
+
 test('login: a request that says too little or too much is 400', async (t) => {
   const { host } = await openHost(t);
   const user = { name: 'admin', domain: { id: 'default' }, password: adminPassword };
