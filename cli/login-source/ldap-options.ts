@@ -4,6 +4,7 @@ import { type Command, Option } from 'commander';
 import { ShoalError } from '../../proto/error.ts';
 import { onlyCertificates } from '../../proto/secret.ts';
 import { type Pairs, pairs, repeatable } from '../option-values.ts';
+import { say } from '../output.ts';
 import { readPassword } from '../user-file.ts';
 
 const common = { query_scope: 'sub', page_size: 500, group_ad_nesting: true };
@@ -89,8 +90,13 @@ const readAuthority = (file: string): string => {
 const checkEnabledAttribute = ({ preset, option = {} }: LdapOptions): void => {
   const attribute = option.user_enabled_attribute;
   const isPresets = attribute?.toLowerCase() === presets[preset].user_enabled_attribute.toLowerCase();
-  if (preset !== 'openldap' || !attribute || isPresets || /lock|disable/i.test(attribute)) return;
-  if ('user_enabled_invert' in option || 'user_enabled_mask' in option) return;
+  if (!attribute || isPresets || 'user_enabled_mask' in option) return;
+  // An attribute with Active Directory's flags works, whatever its name.
+  if (preset === 'active-directory')
+    say(
+      `Warning: ${attribute} is read as the flags of userAccountControl, in which 0 and 1 both let a user in. If it is true or false, add --option user_enabled_mask=0, and user_enabled_invert=true if true keeps a user out`,
+    );
+  if (preset !== 'openldap' || 'user_enabled_invert' in option || /lock|disable/i.test(attribute)) return;
   throw new ShoalError(
     'BAD_REQUEST',
     `Cannot tell what ${attribute} means. If TRUE keeps a user out, add --option user_enabled_invert=true. If TRUE lets a user in, add --option user_enabled_invert=false, and user_enabled_default=True to let in those without it`,

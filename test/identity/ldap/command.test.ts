@@ -2,10 +2,12 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'ava';
+import { Command } from 'commander';
 import { Attribute, Change } from 'ldapts';
+import { withLdapOptions } from '../../../cli/login-source/ldap-options.ts';
 import { runInProcess, wordsOf } from '../../cli/in-process.ts';
 import { skipIf } from '../../skip.ts';
-import { openSite } from '../federation/site.ts';
+import { mappingPath, openSite } from '../federation/site.ts';
 import { adminPassword } from '../world.ts';
 import { openCompany, openSyncedCompany } from './company.ts';
 import { base, dnOf, reader, slapdMissing, startSlapd } from './slapd.ts';
@@ -108,10 +110,10 @@ serial('group list and --domain tell apart what has the same name', async (t) =>
 });
 
 serial(
-  "login-source: another attribute for enabled users is not read the preset's way unasked",
+  'login-source: no preset reads another attribute for enabled users in its own way unasked',
   async (t) => {
     const { slapd, host, enabled } = await openCompany(t, ['ann', 'bob'], {});
-    for (const [name, value] of Object.entries({ ann: 'TRUE', bob: 'FALSE' }))
+    for (const [name, value] of Object.entries({ ann: '1', bob: '0' }))
       await slapd.root.modify(
         dnOf(name),
         new Change({
@@ -122,10 +124,15 @@ serial(
     const shoal = useCommand(t, host);
     const file = join(slapd.folder, 'password');
     await writeFile(file, reader.password);
-    const add = `login-source add ldap corp --preset openldap --url ${slapd.url} --no-tls --base ${base} --test-user ann
-    --bind-user ${reader.user} --bind-password-file ${file} --option user_enabled_attribute=employeeType`;
-    await t.throwsAsync(shoal(add), { code: 'BAD_REQUEST', message: /user_enabled_invert/ });
-    await shoal(`${add} --option user_enabled_invert=false`);
+    const add = (preset, more = '') =>
+      shoal(`login-source add ldap corp --preset ${preset} --url ${slapd.url} --no-tls --base ${base} --test-user ann
+      --bind-user ${reader.user} --bind-password-file ${file} --option user_enabled_attribute=employeeType ${more}`);
+    const presets = withLdapOptions(new Command()).options.find(({ long }) => long === '--preset').argChoices;
+    for (const preset of presets) {
+      const { err, message } = await t.throwsAsync(add(preset));
+      t.regex(err + message, /employeeType .* add --option user_enabled_/, preset);
+    }
+    await add('openldap', '--option user_enabled_invert=false');
     t.deepEqual(await enabled(), ['ann']);
   },
 );
@@ -154,18 +161,26 @@ serial("login-source: a provider's removal names only its own users", async (t) 
   t.regex(err, /^1 user loses all access: alice\n/);
 });
 
-serial("a provider's claim joins no group of a directory that its domain has been given", async (t) => {
+serial('no name from a provider reaches a user or group of a directory in its domain', async (t) => {
   const company = await openCompany(t, ['ann'], { divers: [dnOf('ann')] });
-  const { provider, logIn, enter, must, domain_id, role } = await openSite(t, company);
+  const { provider, logIn, enter, must, domain_id, role, rules } = await openSite(t, company);
   const configPath = `/v3/domains/${domain_id}/config`;
   await must('PUT', configPath, { config: { identity: { driver: 'ldap' }, ldap: company.ldap } });
   await company.pass();
   const [divers] = (await must('GET', `/v3/groups?domain_id=${domain_id}&name=divers`)).groups;
   await must('PUT', `/v3/projects/${company.projectId}/groups/${divers.id}/roles/${role.id}`);
-  provider.people.a1 = { preferred_username: 'alice', groups: ['devs', 'divers'] };
-  const { token } = await logIn('a1');
-  t.is((await enter(token)).status, 201);
-  t.is((await enter(token, company.projectId)).status, 401);
+  const [ann] = (await must('GET', `/v3/users?domain_id=${domain_id}&name=ann`)).users;
+  await must('PUT', `/v3/projects/${company.projectId}/users/${ann.id}/roles/${role.id}`);
+  provider.people.a1 = { preferred_username: 'ann', groups: ['devs', 'divers', 'Divers', divers.id] };
+  const { name } = (await must('GET', `/v3/domains/${domain_id}`)).domain;
+  for (const domain of [{ id: domain_id }, { name }])
+    for (const local of [{ groups: '{0}', domain }, { group: { name: '{0}', domain } }]) {
+      const byName = { remote: [{ type: 'groups' }], local: [local] };
+      await must('PATCH', mappingPath, { mapping: { rules: [rules[0], byName] } });
+      const { token } = await logIn('a1');
+      const statuses = [(await enter(token)).status, (await enter(token, company.projectId)).status];
+      t.deepEqual(statuses, [201, 401], JSON.stringify(local));
+    }
 
   // A company that has moved from the directory to the provider keeps its groups.
   await must('DELETE', configPath);
