@@ -11,9 +11,8 @@ const exitStatusOf = (code: ErrorCode): number => checkErrorStatus(process.argv)
 // A reader that has seen enough, such as `head`, is no error.
 for (const stream of [process.stdout, process.stderr])
   stream.on('error', (error: NodeJS.ErrnoException) => {
-    // The work goes on without its messages. To end here would report half of it as a success.
-    if (stream === process.stderr) return;
-    if (error.code === 'EPIPE') process.exit();
+    // The work goes on without its output. To end here would report half of it as a success.
+    if (stream === process.stderr || error.code === 'EPIPE') return;
     process.stderr.write(`shoal: Cannot write the output: ${error.message}\n`);
     process.exit(exitStatusOf('INTERNAL'));
   });

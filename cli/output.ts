@@ -19,6 +19,16 @@ export const cell = (value: string | number | null | undefined): string =>
 export const say = (message: string): void =>
   void process.stderr.write(`${message.split('\n').map(cell).join('\n')}\n`);
 
+/** Standard output, for a command whose only work is to stream data there. It ends when its reader has gone. */
+export const streamedOutput = (): NodeJS.WriteStream => {
+  if (!process.stdout.listeners('error').includes(endUnread)) process.stdout.on('error', endUnread);
+  return process.stdout;
+};
+
+const endUnread = ({ code }: NodeJS.ErrnoException): void => {
+  if (code === 'EPIPE') process.exit();
+};
+
 export const table = <Row>(rows: readonly Row[], columns: readonly Column<Row>[]): string => {
   const cells = rows.map((row) => columns.map((column) => cell(column.value(row))));
   const widths = columns.map((column, at) =>

@@ -1,6 +1,7 @@
 /** What every command makes of an empty value and of a repeated option. Commander would drop both without a word. */
 import type { Command, Option, ParseOptionsResult } from 'commander';
 import { ShoalError } from '../proto/error.ts';
+import { pathOf } from './examples.ts';
 import { say } from './output.ts';
 import { WaitingCommand } from './wait.ts';
 
@@ -96,10 +97,21 @@ const overrideKey = (command: Command, key: string, use: Use, earlier: Use | und
   );
 };
 
+/** The program takes these in front of any verb, also one that works only on its host or prints only text. */
+const warnOfUnused = (verb: Command): void => {
+  const { cloud, output } = verb.parent?.optsWithGlobals() ?? {};
+  const lacks = (flag: string): boolean => !verb.options.some(({ long }) => long === flag);
+  // `logs` refuses it.
+  if (cloud !== undefined && lacks('--cloud') && verb.name() !== 'logs')
+    say(`Warning: --cloud has no effect on "${pathOf(verb)}", which works on this machine`);
+  if (output === 'json' && lacks('--output')) say(`Warning: --output has no effect on "${pathOf(verb)}"`);
+};
+
 export class StrictCommand extends WaitingCommand {
   override createCommand(name?: string): Command {
     return new StrictCommand(name).hook('preAction', (command, action) => {
-      if (command !== action)
+      if (command === action) warnOfUnused(action);
+      else
         for (const option of command.options)
           if (
             command.getOptionValueSource(option.attributeName()) === 'cli' &&

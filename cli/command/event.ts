@@ -1,7 +1,7 @@
 /** shoal event list [--follow]: what was done, by whom, on every host. */
 import type { Command } from 'commander';
 import type { Event } from '../../proto/rest/cluster/event.ts';
-import { cell, table } from '../output.ts';
+import { cell, streamedOutput, table } from '../output.ts';
 import { online, settingsOf } from './options.ts';
 
 /** One long poll; the server ends it earlier when something happens. */
@@ -57,6 +57,6 @@ export const eventCommands = (program: Command): void => {
           query: { after: page.next, waitSeconds: String(followWaitSeconds) },
         })
       )
-        for (const event of page.events) process.stdout.write(`${line(event)}\n`);
+        for (const event of page.events) streamedOutput().write(`${line(event)}\n`);
     });
 };

@@ -5,7 +5,7 @@ import { requireComplete } from '../../proto/copy-result.ts';
 import { ShoalError } from '../../proto/error.ts';
 import type { FileRequest, FolderEntry } from '../../proto/rest/cluster/saved-file.ts';
 import { type Ask, receive, receiveFile } from '../backup/receive-file.ts';
-import { bytes, type Column, printList, printOne, say } from '../output.ts';
+import { bytes, type Column, printList, printOne, say, streamedOutput } from '../output.ts';
 import { settingsOf } from './options.ts';
 
 const columns: readonly Column<FolderEntry>[] = [
@@ -19,7 +19,7 @@ const columns: readonly Column<FolderEntry>[] = [
 ];
 
 const print = (data: Uint8Array): Promise<unknown> =>
-  new Promise((resolve) => process.stdout.write(data, resolve));
+  new Promise((resolve) => streamedOutput().write(data, resolve));
 
 /** `command` has one argument so far: the name of what holds the file. */
 export const getsFile = (

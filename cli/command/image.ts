@@ -7,7 +7,7 @@ import { fieldsWith } from '../image/fields.ts';
 import { images, libraryOf, listImages } from '../image/images.ts';
 import type { Visibility } from '../library/api.d.ts';
 import { type Pairs, pairs, repeatable, wholeUnits } from '../option-values.ts';
-import { printList, printOne } from '../output.ts';
+import { printList, printOne, streamedOutput } from '../output.ts';
 import { isStandardOutput } from '../output-file.ts';
 import { find } from '../resource/kind.ts';
 import { findProjectId } from '../resource/project.ts';
@@ -159,7 +159,7 @@ export const imageCommands = (program: Command): void => {
       const [library, found] = [await libraryOf(api), await find(api, images, wanted)];
       await showingProgress<unknown>(wanted, (progress) =>
         file === '-'
-          ? pipeline(library.read(found.id, progress), process.stdout)
+          ? pipeline(library.read(found.id, progress), streamedOutput())
           : library.download(found.id, file, progress),
       );
       if (format === 'json' && file !== '-' && !isStandardOutput(file)) printOne(format, found);

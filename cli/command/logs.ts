@@ -10,7 +10,7 @@ import { logFile } from '../dev/agent-process.ts';
 import { devClusterIn } from '../dev/rehearsal.ts';
 import { hostDirectories } from '../operator.ts';
 import { wholeNumber } from '../option-values.ts';
-import { cell } from '../output.ts';
+import { cell, streamedOutput } from '../output.ts';
 import { onHost, settingsOf } from './options.ts';
 
 interface Options {
@@ -78,7 +78,7 @@ const showLogs = async (wanted: string | undefined, options: Options, command: C
   const isWanted = (entry: Entry): boolean =>
     reaches(entry, level) && (grep === undefined || entryText(entry).includes(grep));
   const print = (entry: Entry, agent: string | undefined): void =>
-    void process.stdout.write(
+    void streamedOutput().write(
       `${format === 'json' ? JSON.stringify({ ...entry, agent }) : cell(entryText(entry, agent))}\n`,
     );
 

@@ -19,7 +19,7 @@ import {
   saveBody,
 } from '../object/store.ts';
 import { deleteTree, getTree, putTree, type Summary } from '../object/tree.ts';
-import { bytes, type Format, printList, printOne, say } from '../output.ts';
+import { bytes, type Format, printList, printOne, say, streamedOutput } from '../output.ts';
 import { isStandardOutput } from '../output-file.ts';
 import { progressLine } from '../progress.ts';
 import { settingsOf } from './options.ts';
@@ -64,7 +64,7 @@ const getOne = async (
   file: string,
 ): Promise<object | undefined> => {
   const response = await getObject(api, container, name);
-  if (file === '-') return void (await pipeline(response.body ?? [], process.stdout, { end: false }));
+  if (file === '-') return void (await pipeline(response.body ?? [], streamedOutput(), { end: false }));
   const savedBytes = await withProgress(file, Number(response.headers.get('content-length')), (count) =>
     saveBody(response, file, count),
   );

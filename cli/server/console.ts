@@ -3,6 +3,7 @@ import { text } from 'node:stream/consumers';
 import type { WebSocket } from 'ws';
 import { ShoalError } from '../../proto/error.ts';
 import type { Client } from '../client.ts';
+import { streamedOutput } from '../output.ts';
 
 /** Ctrl+], as in telnet and virsh. */
 const escapeByte = 0x1d;
@@ -49,7 +50,7 @@ export const runConsole = async (api: Client, serverId: string): Promise<void> =
   await new Promise<void>((resolve, reject) => {
     const fail = (message: string): void => reject(new ShoalError('UNREACHABLE', message));
     socket.on('open', () => forwardInput(socket));
-    socket.on('message', (bytes: Buffer) => process.stdout.write(bytes));
+    socket.on('message', (bytes: Buffer) => streamedOutput().write(bytes));
     socket.on('unexpected-response', (_request, response) => text(response).then(fail, reject));
     socket.on('error', (error) => fail(`Cannot reach the console: ${error.message}`));
     socket.on('close', (code) =>

@@ -170,3 +170,26 @@ test.serial(
     t.deepEqual(said, expected);
   },
 );
+
+test.serial(
+  "the program's own options get a warning in front of a verb that does not take them",
+  async (t) => {
+    const said = [];
+    process.stderr.write = (text) => said.push(text) > 0;
+    t.teardown(() => delete process.stderr.write);
+    for (const verb of verbs.filter((each) => each.name() !== 'logs'))
+      for (const words of [
+        ['--cloud', 'far'],
+        ['--output', 'json'],
+      ]) {
+        if (verb.options.some(({ long }) => long === words[0])) continue;
+        await parse([...words, ...wordsOf(examplesOf(verb)[0].replace(/ > .*/, '')).slice(1)]);
+        t.regex(
+          said.splice(0).join(''),
+          new RegExp(`^Warning: ${words[0]} has no effect on "${pathOf(verb)}".*\n$`),
+        );
+      }
+    await parse(wordsOf('--cloud far --output json server list'));
+    t.deepEqual(said, []);
+  },
+);

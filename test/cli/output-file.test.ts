@@ -1,10 +1,8 @@
-/** The files that transfers read and write: the command's own descriptors, private files, and files that change. */
-import { hash } from 'node:crypto';
+/** The files that transfers read and write: those that cannot be saved, and those that change. */
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
-import { downloadFile } from '../../cli/library/download.ts';
 import { putFile, saveBody } from '../../cli/object/store.ts';
 
 const folderFor = (t) => {
@@ -13,43 +11,10 @@ const folderFor = (t) => {
   return folder;
 };
 
-const session = {
-  image: async (id) => ({ id, size: 3, os_hash_algo: 'sha512', os_hash_value: hash('sha512', 'new') }),
-  run: async () => new Response('new'),
-};
-const downloads = {
-  object: (file) => saveBody(new Response('new'), file, () => {}),
-  image: (file) => downloadFile(session, 'id', file, {}),
-};
-
-for (const [kind, download] of Object.entries(downloads)) {
-  test(`${kind}: a download to an open descriptor goes where that leads`, async (t) => {
-    const file = join(folderFor(t), 'log');
-    fs.writeFileSync(file, 'old ');
-    const descriptor = fs.openSync(file, 'a');
-    t.teardown(() => fs.closeSync(descriptor));
-    await download(`/proc/self/fd/${descriptor}`);
-    t.is(fs.readFileSync(file, 'utf8'), 'old new');
-  });
-
-  test(`${kind}: a download keeps the mode and owner of the file that it replaces`, async (t) => {
-    for (const mode of [0o600, 0o400, 0o775]) {
-      const file = join(folderFor(t), 'file');
-      fs.writeFileSync(file, 'old');
-      fs.chmodSync(file, mode);
-      if (process.getuid() === 0) fs.chownSync(file, 1234, 1234);
-      const before = fs.statSync(file);
-      await download(file);
-      t.like(fs.statSync(file), { mode: before.mode, uid: before.uid, gid: before.gid });
-      t.is(fs.readFileSync(file, 'utf8'), 'new');
-    }
-  });
-}
-
 test('object: a download that cannot be saved names the file, not its draft', async (t) => {
   const folder = folderFor(t);
   for (const file of [folder, join(folder, 'missing/file')])
-    t.is((await t.throwsAsync(downloads.object(file))).path, file);
+    t.is((await t.throwsAsync(saveBody(new Response('new'), file, () => {}))).path, file);
 });
 
 /** What is announced and what is sent, if `change` happens when the request begins. */

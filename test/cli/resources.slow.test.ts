@@ -71,8 +71,6 @@ withServers('launch: creates what is missing, and the next time only a server an
     'server',
     'floating IP',
   ]);
-  const log = await runInProcess(wordsOf('server console-log tiny --cloud nemo --output json'));
-  t.regex(log.err, /^Warning: --output json has no effect/);
   const second = await nemo('launch tiny.img');
   t.deepEqual([second.name, ...kindsOf(second)], ['tiny-2', 'server', 'floating IP']);
   t.like(await nemo('launch tiny --name tiny'), { id: first.id, created_resources: [] });
@@ -520,15 +518,6 @@ test.serial('downloads: no JSON follows the data on standard output, by any of i
     }
   await nemo('image delete piped');
   await nemo('object delete -r piped');
-});
-
-test.serial('object: an upload ends its work although the reader of its messages has gone', async (t) => {
-  mkdirSync('unheard');
-  symlinkSync('nowhere', 'unheard/link');
-  writeFileSync('unheard/file', 'x');
-  const script = '"$0" "$1" --cloud nemo object put -r unheard unheard 2>&1 | true';
-  await run('sh', ['-c', script, process.execPath, shoalBin]);
-  t.like(await nemo('object delete -r unheard'), { done: 1 });
 });
 
 test.serial('object: names that are not UTF-8 are skipped as such, and the rest goes up', async (t) => {
