@@ -1,93 +1,15 @@
 /** Whole hosts in one process, in virtual time, against real receivers. */
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
-import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'ava';
-import { openAlerts } from '../../../agent/cluster/alerts/open-alerts.ts';
-import { ShoalError } from '../../../proto/error.ts';
 import { finding, hostSubject } from '../../../proto/finding.ts';
-import { fakeRuntime } from '../../fake/http.ts';
 import { steadyClock, steadyTimers, useVirtualTime } from '../../fake/steady-time.ts';
 import { until } from '../../until.ts';
+import { filling, quiet, slowly, startHosts, undelivered } from './hosts.ts';
 import { startMailServer, startReceiver } from './receivers.ts';
 
 useVirtualTime(test);
-
-/** Long enough for any host to repeat an alert. */
-const quiet = () => steadyTimers.sleep(150_000);
-
-/** Some alerts are due only after many minutes. */
-const slowly = { withinMs: 3_600_000, everyMs: 1_000 };
-
-const startHosts = async (t, ids, alerts) => {
-  const root = await mkdtemp(join(tmpdir(), 'shoal-alerts-'));
-  const hosts = new Map();
-  const world = {
-    hosts,
-    root,
-    findings: [],
-    cutOff: [],
-    askedBy: new Set(),
-    requests: 0,
-    own: {},
-    joined: [],
-  };
-  const reaches = (a, b) =>
-    hosts.has(a) && hosts.has(b) && world.cutOff.includes(a) === world.cutOff.includes(b);
-  world.start = async (self) => {
-    const handlers = new Map();
-    const request = async (to, method, body) => {
-      world.requests += 1;
-      if (!reaches(self, to)) throw new ShoalError('UNREACHABLE', 'no route');
-      return structuredClone(await hosts.get(to).handlers.get(method)(self, structuredClone(body)));
-    };
-    const notify = (...args) => void request(...args).catch(() => {});
-    const members = {
-      ...{
-        self,
-        list: () => ids.map((hostId) => ({ hostId })),
-        get: (name) => ({ name, card: name !== 'new' }),
-      },
-      ...{ isReachable: (id) => reaches(self, id), onChange: () => () => {} },
-    };
-    await mkdir(join(root, self), { recursive: true });
-    const host = await openAlerts(
-      {
-        ...{
-          runtime: { ...fakeRuntime(), clock: steadyClock, timers: steadyTimers },
-          members,
-          cluster: { id: 'id', name: 'prod' },
-        },
-        rpc: { self, request, notify, handle: (method, handler) => handlers.set(method, handler) },
-        roster: { list: () => world.joined },
-        settings: { current: () => ({ alerts: world.own[self] ?? alerts }), onChange() {} },
-      },
-      join(root, self),
-    );
-    hosts.set(self, { ...host, handlers });
-    host.start(async () => {
-      world.askedBy.add(self);
-      const down = ids.filter((id) => !reaches(self, id));
-      const details = [
-        ...(2 * down.length > ids.length ? [finding('QUORUM_LOST', 'No quorum')] : []),
-        ...down.map((id) => finding('HOST_DEAD', `Host ${id} is dead`, hostSubject(id, id))),
-        ...world.findings,
-      ];
-      return { status: 'yellow', details, hosts: { alive: ids.length - down.length, total: ids.length } };
-    });
-  };
-  world.stop = async (id) => {
-    await hosts.get(id).stop();
-    hosts.delete(id);
-  };
-  t.teardown(async () => {
-    await Promise.all([...hosts.keys()].map(world.stop));
-    await rm(root, { recursive: true });
-  });
-  await Promise.all(ids.map(world.start));
-  return world;
-};
 
 const hooked = async (t, ids) => {
   const hook = await startReceiver(t);
@@ -103,7 +25,6 @@ const hooked = async (t, ids) => {
     hears: (count) => until(`${count} changes`, slowly, () => told().length >= count),
   };
 };
-const filling = finding('STORAGE_FILLING', '19% left');
 
 test.serial(
   'alerts: one host of many reports a finding, and neither a takeover nor a lost ledger repeats it',
@@ -206,9 +127,6 @@ test.serial(
   },
 );
 
-const undelivered = (world) =>
-  [...world.hosts.values()].flatMap((host) => host.findings().map(({ text }) => text));
-
 test.serial('alerts: no host asks a webhook during the pause that it has asked for', async (t) => {
   const { world, hook, hears } = await hooked(t, 'abc');
   Object.assign(hook, { status: 429, headers: { 'retry-after': '600' } });
@@ -288,39 +206,6 @@ test.serial('alerts: a mail is repeated only for the recipient that was refused'
     [['b@example.org'], ['c@example.org']],
   );
 });
-
-const putOff = (responseCode) => Object.assign(new Error('later'), { responseCode });
-for (const [what, code, others] of [
-  ['greylisted', 450, []],
-  ['over a limit, beside an unknown one', 452, ['nobody@example.org']],
-])
-  test.serial(`alerts: a recipient that is ${what} gets every alert, and holds up no other`, async (t) => {
-    let isPutOff = true;
-    const errorOf = (address) =>
-      address.startsWith('nobody@')
-        ? new Error('no')
-        : isPutOff && address.startsWith('c@')
-          ? putOff(code)
-          : null;
-    const smtp = await startMailServer(t, { onRcptTo: ({ address }, _, done) => done(errorOf(address)) });
-    const world = await startHosts(t, ['a'], {
-      mail: { ...smtp.settings, to: ['b@example.org', 'c@example.org', ...others] },
-    });
-    const idsOf = (name) =>
-      smtp.mails
-        .filter(({ to }) => to.includes(`${name}@example.org`))
-        .map(({ raw }) => /^Message-ID: .*/m.exec(raw)[0])
-        .sort();
-    world.findings = [filling];
-    await until('a refusal', slowly, () => undelivered(world).length > 0);
-    world.findings = [];
-    await quiet();
-    t.deepEqual([idsOf('b').length, idsOf('c').length, undelivered(world).length], [2, 0, 1]);
-    isPutOff = false;
-    await steadyTimers.sleep(600_000);
-    t.deepEqual([idsOf('c'), idsOf('b').length], [idsOf('b'), 2]);
-    t.is(undelivered(world).length, others.length);
-  });
 
 test.serial('alerts: another host sends what the watcher cannot', async (t) => {
   const { world, hook, told, hears } = await hooked(t, 'abc');
