@@ -25,7 +25,30 @@ export const phone = { width: 375, height: 667 };
 /** Of every user that the tests create. */
 export const password = 'correct horse';
 
-const openPanels = async (cloud: TestCloud) => {
+/** Runs in the page. A change that is sent outside `asWork` could be cut off by a switch of project, or land in the other. */
+const watchWork = async (): Promise<void> => {
+  let runningWork: () => string | undefined;
+  const check = (method = 'GET', url, body?) => {
+    const changesNothing = /\/auth\/|remote-consoles|os-getConsoleOutput/.test(`${url} ${body}`);
+    if (/^(GET|HEAD)$/.test(method) || changesNothing) return;
+    const error = new Error(`${method} ${url} was sent outside any work`);
+    // Work is noted just after its first request has begun.
+    queueMicrotask(() => runningWork() || reportError(error));
+  };
+  const [{ fetch: send }, { open }] = [globalThis, XMLHttpRequest.prototype];
+  globalThis.fetch = (url, init) => {
+    check(init?.method, url, init?.body);
+    return send(url, init);
+  };
+  XMLHttpRequest.prototype.open = function (method, url) {
+    check(method, url);
+    open.call(this, method, url);
+  };
+  if (location.protocol !== 'about:')
+    ({ runningWork } = await import(`${location.origin}/panel/page/work.ts`));
+};
+
+const openPanels = async (cloud: TestCloud, checksWork: boolean) => {
   const adminPassword = parse(await readFile(join(cloud.directory, 'clouds.yaml'), 'utf8')).clouds.shoal.auth
     .password;
   const origins = (await cloud.hosts()).map(({ apiUrl }) => apiUrl);
@@ -51,6 +74,7 @@ const openPanels = async (cloud: TestCloud) => {
       const { origin, protocol } = new URL(request.url());
       if (protocol !== 'data:' && !origins.includes(origin)) errors.push(`a request to ${request.url()}`);
     });
+    if (checksWork) await page.addInitScript(watchWork);
     await page.goto(origins[0]);
     return page;
   };
@@ -82,14 +106,20 @@ const openPanels = async (cloud: TestCloud) => {
  * One browser for a test file, on the given `cloud` or on a new one with `hosts`. Its tests run in order, and fail on any
  * unseen error.
  */
-export const panelSuite = ({ hosts, cloud, missing = undefined, hasFakeHypervisor = false }) => {
+export const panelSuite = ({
+  hosts,
+  cloud,
+  missing = undefined,
+  hasFakeHypervisor = false,
+  checksWork = false,
+}) => {
   const skipped = lacking('chromium') || missing;
   const panels = {};
   anyTest.before(async (t) => {
     t.timeout(600_000);
     if (hasFakeHypervisor)
       process.env.NODE_OPTIONS = `${process.env.NODE_OPTIONS ?? ''} --import=${import.meta.resolve('../bench/fake-compute.ts')}`;
-    if (!skipped) Object.assign(panels, await openPanels(cloud ?? (await startCloud(hosts))));
+    if (!skipped) Object.assign(panels, await openPanels(cloud ?? (await startCloud(hosts)), checksWork));
     // The launch form's default is a download, which must stay within the test.
     if (!skipped && !cloud)
       await panels.cloud.shoalOk('config', 'set', 'distributionSource', `${panels.origins[0]}/no-mirror`);

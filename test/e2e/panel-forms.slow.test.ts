@@ -26,7 +26,7 @@ import {
   visit,
 } from './steps.ts';
 
-const { panels, test } = panelSuite({ hosts: 1, hasFakeHypervisor: true });
+const { panels, test } = panelSuite({ hosts: 1, hasFakeHypervisor: true, checksWork: true });
 const hostile = '<img src=x onerror=alert(1)>"\'&amp;';
 
 const act = async (page, name, action, fields = {}) => {
@@ -516,4 +516,51 @@ test('every page passes axe-core, fits a phone, and shows names as text', async 
   });
   t.true(pages.length >= 43, pages.join());
   t.deepEqual(problems, []);
+});
+
+test("no form with several values writes back what it has loaded, which would undo another's change", async (t) => {
+  const page = await panels.as('admin');
+  const [saved, written] = [new Set(), new Set()];
+  const dialog = page.getByRole('dialog');
+  const edits = /^(Edit|Change|Choose|Set|Rename)\b/;
+  const hasValues = (body) => /:[^{]/.test(body) && !body.includes('os-getConsoleOutput');
+  const saveUntouched = async (what) => {
+    const button = dialog.locator('.form-buttons button:last-child');
+    const isSave = (await button.textContent()) === 'Save';
+    if (isSave && (await dialog.locator('input, select, textarea').count()) > 1) {
+      const note = (sent) => hasValues(sent.postData() ?? '') && written.add(what);
+      page.on('request', note);
+      if (!(await tryDialog(page))) saved.add(what);
+      page.off('request', note);
+    }
+    await page.keyboard.press('Escape');
+    await gone(dialog);
+  };
+  await crawl(page, async (tab) => {
+    const kind = tab.split(' ', 2).join(' ');
+    const labelsOf = async (items) =>
+      [...new Set(await items.allTextContents())]
+        .map((text) => text.trim())
+        .filter((text) => edits.test(text));
+    for (const label of await labelsOf(page.locator('main button:not([role=menuitem])'))) {
+      await click(page.locator('main'), label);
+      await saveUntouched(`${kind}: ${label}`);
+    }
+    // The last row of a list has what the tests have made.
+    const menus = page.locator('main [aria-haspopup]');
+    for (const menu of (await menus.count()) > 0 ? [menus.first(), menus.last()] : []) {
+      await menu.click();
+      await page.getByRole('menuitem').first().waitFor();
+      const labels = await labelsOf(page.getByRole('menuitem'));
+      await page.keyboard.press('Escape');
+      for (const label of labels.filter((each) => !saved.has(`${kind}: ${each}`))) {
+        await menu.click();
+        await page.getByRole('menuitem', { name: label, exact: true }).click();
+        await saveUntouched(`${kind}: ${label}`);
+      }
+    }
+  });
+  t.deepEqual([...written], []);
+  t.true(saved.size >= 18, [...saved].join());
+  t.true([...saved].some((what) => what.endsWith('Change security groups')));
 });

@@ -100,11 +100,16 @@ const openGroups = (port: network.Port, groups: readonly network.SecurityGroup[]
       },
     ],
     submitLabel: 'Save',
-    submit: (values) =>
-      neutron.call('PUT /ports/:id', {
-        id: port.id,
-        body: { port: { security_groups: splitValues(values.groups) } },
-      }),
+    async submit(values) {
+      const [before, wanted] = [new Set(port.security_groups), new Set(splitValues(values.groups))];
+      const [added, removed] = [wanted.difference(before), before.difference(wanted)];
+      if (added.size + removed.size === 0) return;
+      // Read anew, so that a group that somebody else has removed meanwhile does not come back.
+      const { id } = port;
+      const now = new Set((await neutron.call('GET /ports/:id', { id })).port.security_groups);
+      const security_groups = [...now.difference(removed).union(added)];
+      await neutron.call('PUT /ports/:id', { id, body: { port: { security_groups } } });
+    },
   });
 
 export const Networking = ({ server }: { readonly server: Server }): Children => {
