@@ -10,7 +10,7 @@ import type { ChunkSyncer } from './repair/sync.ts';
 export interface RepairStatus extends Readonly<Record<RepairCause, number>> {
   /** The same chunks by the good copies that other owners have. */
   readonly copies: Readonly<Record<Danger, number>>;
-  /** About: chunks times the mean of those that were repaired, or are here, and `rebalancingBytes`. */
+  /** About: chunks times the mean of those that were repaired, are here or wait, and `rebalancingBytes`. */
   readonly bytesLeft: number;
   /** About: what a new layout gives this host, and it has yet to fetch. */
   readonly rebalancingBytes: number;
@@ -45,7 +45,7 @@ export const repairStatus = ({
       ? repairedBytes / repairedChunks
       : held.chunks > 0
         ? held.usedBytes / held.chunks
-        : chunkBytesMax;
+        : (repair.waitingChunkBytes ?? chunkBytesMax);
   const toSync = syncer.bytesLeft();
   const rebalancingBytes = toSync ?? 0;
   const bytesLeft = Math.round((missing + damaged) * mean) + rebalancingBytes;

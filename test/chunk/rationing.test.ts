@@ -85,6 +85,8 @@ test('a rate counts the last minute in steps of five seconds', (t) => {
     [61_000, 0, 15],
     [65_000, 0, 14],
     [65_001, 0, 0],
+    [80_000, 0, 0],
+    [82_000, 60, 30],
   ]) {
     nowMs = atMs;
     rate.add(amount);

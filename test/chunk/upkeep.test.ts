@@ -81,11 +81,35 @@ test('repair: the queue is ranked by the copies that answer, and is stuck until 
   t.deepEqual(queue.counts, { missing: 0, damaged: 4, none: 1, one: 1, several: 2, unknown: 0 });
   await queue.add(range(4 + 2 * repairBatchMax).map(idOf), 'missing');
   t.deepEqual([await turn(), queue.counts.missing, await turn()], [0, 0, 1_000]);
-  t.is(mender.bytesPerSecond, (2 * repairBatchMax * 100) / 4);
+  t.is(
+    mender.bytesPerSecond,
+    (2 * repairBatchMax * 100) / 2,
+    'the two seconds without any result do not count',
+  );
   await queue.done([...failing]);
   t.deepEqual([mender.stuckMs, await turn()], [0, 0]);
   await queue.add([...failing], 'damaged');
   t.is(await turn(), 1_000, 'the earlier failures no longer count');
+});
+
+test('repair status: a host without a disk takes the size of what it lacks from the references', async (t) => {
+  for (const needed of [1, 4]) {
+    const { queue, mender } = openRepair({
+      files: { directories: [{ retired: 'EIO' }], read: async () => {} },
+      references: { any: async () => true, of: (id) => [['user', { length: 400 * (1 + Number(id)) }]] },
+      restore: () => fail('INTERNAL'),
+      needed: () => needed,
+    });
+    await queue.add(range(3).map(idOf), 'missing');
+    await mender.work(signal);
+    const status = repairStatus({
+      queue,
+      repair: mender,
+      syncer: { bytesLeft: () => 0 },
+      held: { chunks: 0 },
+    });
+    t.is(status.bytesLeft, (400 + 800 + 1_200) / needed);
+  }
 });
 
 test('repair status: what is left is estimated from repaired chunks, else from held ones, else from the largest', (t) => {

@@ -6,7 +6,7 @@ const windowMs = minuteMs;
 const sampleMs = 5 * secondMs;
 
 export interface RecentRate {
-  /** Call it with 0 when work begins. */
+  /** Call it with 0 when work begins. Earlier attempts in a minute without any result then do not count. */
   add(amount: number): void;
   /** 0 if nothing was done in the last minute. */
   perSecond(): number;
@@ -19,6 +19,7 @@ export const recentRate = (clock: Pick<Clock, 'monotonicMs'>): RecentRate => {
   return {
     add(amount) {
       const atMs = clock.monotonicMs();
+      if (amount === 0 && recent(atMs)[0]?.total === total) samples = [];
       if (atMs - (samples.at(-1)?.atMs ?? Number.NEGATIVE_INFINITY) >= sampleMs)
         samples = [...recent(atMs), { atMs, total }];
       total += amount;

@@ -48,6 +48,8 @@ export interface Repair {
   /** Since the start. */
   readonly repairedBytes: number;
   readonly repairedChunks: number;
+  /** The mean of some that found no disk to take them. */
+  readonly waitingChunkBytes: number | undefined;
   /** Over the last minute. */
   readonly bytesPerSecond: number;
   /** For so long nothing of what is queued could be done. */
@@ -112,6 +114,18 @@ export const repair = (parts: RepairParts): Repair => {
     return hasUser;
   };
 
+  const waitingBytes = new Map<ChunkId, number>();
+
+  /** A host without a disk has no chunks of its own to tell how large they are. */
+  const noteLength = async (id: ChunkId): Promise<void> => {
+    const hasDisk = files.directories.some(({ retired }) => retired === undefined);
+    if (hasDisk || waitingBytes.has(id) || waitingBytes.size >= repairBatchMax) return;
+    for await (const [, { length }] of references.of(id)) {
+      waitingBytes.set(id, length / (parts.needed?.(id) ?? 1));
+      return;
+    }
+  };
+
   /** A number means `have`, and is the bytes that it took. */
   const attempt = async (id: ChunkId, signal: AbortSignal): Promise<RepairOutcome | number> => {
     if (!ring.owners(ring.partitionOf(id)).includes(ring.self)) return 'foreign';
@@ -138,6 +152,7 @@ export const repair = (parts: RepairParts): Repair => {
         return 'unused';
       }
       log.debug('a chunk could not be repaired yet', { chunk: id, thrown });
+      await noteLength(id).catch(reportUnexpected({ log }, 'read the length of a chunk'));
       return 'later';
     }
   };
@@ -179,6 +194,10 @@ export const repair = (parts: RepairParts): Repair => {
     },
     get repairedChunks() {
       return repairedChunks;
+    },
+    get waitingChunkBytes() {
+      const { size } = waitingBytes;
+      return size > 0 ? waitingBytes.values().reduce((sum, bytes) => sum + bytes) / size : undefined;
     },
     get bytesPerSecond() {
       return rate.perSecond();

@@ -8,6 +8,7 @@ import { runSeed } from '../scenario.ts';
 import { runCloud } from './cloud.ts';
 import { buildSite } from './prepare.ts';
 import { admin } from './site.ts';
+import { chunkBytesOf } from './storage.ts';
 
 test('failed disks: without chunk disks on two hosts of three, health is red and the third stays', async (t) => {
   const direct = async (cloud) => {
@@ -27,6 +28,8 @@ test('failed disks: without chunk disks on two hosts of three, health is red and
     t.is(await upload(), 201);
     await failDisk(first);
     t.is((await site.health(first)).status, 'yellow');
+    const { state } = (await operate('GET', '/repair')).json.hosts.find(({ name }) => name === first.name);
+    t.true(Math.abs(state.bytesLeft / chunkBytesOf(third) - 1) < 0.1, `${state.bytesLeft} bytes to fetch`);
     await failDisk(second);
     t.is(await upload(), 503);
     const { status, details } = await site.health(first);
