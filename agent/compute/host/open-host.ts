@@ -185,7 +185,7 @@ export const openHost = (given: HostParts, hypervisor: Hypervisor | Refusal): Ho
         whyDown: keeper.whyDown,
         frozenCount: lease.frozenCount,
       };
-      const drain = startDrain(own);
+      const drain = startDrain({ ...own, hypervisor: driver });
       const findings = startFindings(own);
       const overdue = startOverdueHandOffs({ ...parts, hypervisor: driver, lease }, overdueGuests);
       return { lease, keeper, drain, overdue, movable: findings.movable, reporters: [findings, drain] };

@@ -6,14 +6,17 @@ import { type CheckResult, hostFinding } from '../../../proto/finding.ts';
 import type { HostMoves } from '../../../proto/rest/cluster/host.ts';
 import { secondMs } from '../../../proto/units.ts';
 import { mapLimit } from '../../base/map-limit.ts';
+import type { Hypervisor } from '../../hypervisor/port.ts';
 import type { Formats } from '../../membership/formats.ts';
 import type { SelfCheck } from '../../membership/self-check.ts';
 import { type Reconciler, startReconciler } from '../../runtime/reconciler.ts';
+import { reportUnexpected } from '../../runtime/unexpected.ts';
 import { walkRows } from '../../table/rows/walk-rows.ts';
 import type { Claims } from '../capacity/claims.ts';
 import { keeperParallelMax, walkPageRows } from '../limits.ts';
 import type { Maintenance } from '../place/maintenance.ts';
 import { openMover, type Standing } from './mover.ts';
+import { mayRunInError } from './obstacles.ts';
 import { openReturns, type ReturnParts } from './returns.ts';
 
 const drainPeriodMs = secondMs;
@@ -22,6 +25,7 @@ const restMs = 5 * secondMs;
 
 interface DrainParts extends ReturnParts {
   readonly claims: Pick<Claims, 'list' | 'get'>;
+  readonly hypervisor: Pick<Hypervisor, 'power'>;
   readonly formats: Pick<Formats, 'has'>;
   readonly selfCheck?: Pick<SelfCheck, 'sickness'>;
   readonly maintenance: Pick<Maintenance, 'current' | 'refresh' | 'onRequest'>;
@@ -74,10 +78,20 @@ export const startDrain = (parts: DrainParts): Drain => {
     return maintenance.current()?.hostId === self ? 'maintenance' : 'return';
   };
 
+  const isOff = async (id: string): Promise<boolean | undefined> =>
+    parts.hypervisor
+      .power(id)
+      .then((power = 'stopped') => power === 'stopped' || power === 'off')
+      .catch(reportUnexpected(runtime, 'read the power of a machine'));
+
   const assess = async (id: string, projectId: string): Promise<Standing | undefined> => {
     const server = await records.servers.get(projectId, id);
     if (!server) return undefined;
-    if (server.host === self) return mover.assess(server);
+    if (server.host === self) {
+      const standing = await mover.assess(server);
+      const mayStay = standing.state === 'blocked' && mayRunInError(server) && (await isOff(id));
+      return mayStay ? { ...standing, state: 'staying' } : standing;
+    }
     const { move, vmState, fault } = server;
     // It runs elsewhere. This host only keeps what a revert needs.
     if (move?.phase === 'verifying') return undefined;

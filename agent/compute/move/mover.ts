@@ -8,7 +8,7 @@ import { inPriorityOrder, rankOf } from '../record/priority.ts';
 import type { Server } from '../record/server.ts';
 import type { Migration } from './migration-log.ts';
 import type { MoveRequest, Moves } from './moves.ts';
-import { isShuttingDown, obstacleOf, runsOnHost, taskOf } from './obstacles.ts';
+import { isShuttingDown, mayRunInError, obstacleOf, runsOnHost, taskOf } from './obstacles.ts';
 
 /** Of these, one copies memory. Guests that shared the link would each be slowed down and paused for longer, and end no sooner. */
 const parallelMovesMax = 4;
@@ -76,7 +76,7 @@ export const migrationsSince = async (
 export const stuck = (server: Server, reason: string): Standing => ({
   server,
   reason,
-  state: runsOnHost(server) || isShuttingDown(server) ? 'blocked' : 'staying',
+  state: runsOnHost(server) || isShuttingDown(server) || mayRunInError(server) ? 'blocked' : 'staying',
 });
 
 /** Of a server that is moving. Its record may not show the move yet. */

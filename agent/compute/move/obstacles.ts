@@ -14,6 +14,10 @@ export const runsOnHost = ({ wanted, mode, driver }: Server): boolean =>
 export const isShuttingDown = ({ wanted, vmState, taskState, driver }: Server): boolean =>
   wanted === 'stopped' && taskState !== null && vmState !== 'stopped' && !isRemote(driver);
 
+/** A stop that has failed may have left its guest running. Only its host can tell. */
+export const mayRunInError = (server: Server): boolean =>
+  server.vmState === 'error' && !runsOnHost(server) && !isShuttingDown(server) && !isRemote(server.driver);
+
 /** A reason that lasts until somebody acts. */
 export const obstacleOf = (server: Server): string | undefined => {
   if (server.wanted === 'deleted' || server.taskState !== null) return undefined;

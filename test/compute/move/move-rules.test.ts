@@ -8,7 +8,7 @@ import { openMover } from '../../../agent/compute/move/mover.ts';
 import { openDisplaced, openReturns } from '../../../agent/compute/move/returns.ts';
 import { findTarget } from '../../../agent/compute/move/targets.ts';
 import { openPromises } from '../../../agent/compute/place/promises.ts';
-import { beginPower, beginShelve, beginSuspend } from '../../../agent/compute/record/action-transitions.ts';
+import { beginShelve } from '../../../agent/compute/record/action-transitions.ts';
 import { minuteMs } from '../../../proto/units.ts';
 import { bulkOver } from '../../fake/bulk.ts';
 import { useVirtualTime } from '../../fake/steady-time.ts';
@@ -239,8 +239,8 @@ test('a displaced server is fetched back unless somebody moved it, and given up 
 });
 
 test('a host follows each server that it moves, and health names those that hold it up', (t) => {
-  const report = async (goal, before, after = {}) => {
-    const parts = await upkeepParts(before);
+  const report = async (goal, { power, ...before }, after = {}) => {
+    const parts = { ...(await upkeepParts(before)), hypervisor: { power: async () => power } };
     if (goal === 'drain') parts.members.get('a').state = 'draining';
     if (goal === 'maintenance') parts.maintenance.record = { hostId: 'a' };
     await (goal === 'return' ? parts.displaced : parts.records.byHost).put('a', serverId, {
@@ -257,6 +257,8 @@ test('a host follows each server that it moves, and health names those that hold
   return each(t, report, [
     ['drain', { mode: 'shelved' }, /^staying: .*SERVER_CANNOT_MOVE: .* away: it is shelved$/],
     ['maintenance', { mode: 'shelved' }, 'staying: it is shelved'],
+    ['maintenance', { ...broken, wanted: 'stopped', power: 'stopped' }, 'staying: it is in error'],
+    ['maintenance', { ...broken, wanted: 'stopped', power: 'running' }, /^blocked: it is in error/],
     ['drain', {}, away, ''],
     ['drain', { ...away, ...broken }, ''],
     ['drain', { ...away, move: aMove('cold', 'arriving') }, 'moving'],
@@ -277,22 +279,6 @@ test('another host reports the maintenance of one that is down', async (t) => {
   t.is(await report(), 'return blocked: the host is down. It comes back when the host is up');
   parts.maintenance.record = { hostId: 'down' };
   t.is(await report(), 'maintenance blocked: its host is down,staying: its host is down');
-
-  // A guest runs until its host has carried out the request that ends it.
-  const [up, off] = [running(), running({ wanted: 'stopped', vmState: 'stopped' })];
-  const ends = [
-    (server) => beginPower(server, 'stop'),
-    (server) => beginPower(server, 'powerOff'),
-    (server) => beginShelve(server, () => 'new'),
-  ];
-  servers.splice(
-    0,
-    Infinity,
-    ...[...ends, beginSuspend].map((end) => end(up)),
-    ...ends.map((end) => end(off)),
-  );
-  t.deepEqual(
-    (await movesOf('down')).servers.map(({ state }) => state),
-    [...Array(4).fill('blocked'), ...Array(3).fill('staying')],
-  );
+  servers[1] = beginShelve(running({ wanted: 'stopped', vmState: 'stopped' }), () => 'new');
+  t.regex(await report(), /,staying/, 'a task does not make a stopped server run');
 });
