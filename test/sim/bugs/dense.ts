@@ -34,6 +34,13 @@ export const denseBugs: Record<string, Bug> = {
     },
     seen: /the machine of server .*sizes is/,
   },
+  'a resized server that shows the storage of its flavor': {
+    file: 'agent/compute/api/server-view.ts',
+    sound: 'shownSpecsOf(server)',
+    broken: 'flavor.extraSpecs',
+    focus: { ...short, actions: /createServer$|deleteServer$|actOnServer:(resize|confirmResize)/ },
+    seen: /the storage that server/,
+  },
   'a lock that does not hold': {
     file: 'agent/compute/record/state-table.ts',
     sound: 'server.lock && !isAdmin && !rule.ignoresLock',

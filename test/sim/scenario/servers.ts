@@ -1,7 +1,7 @@
 /**
  * Overlapping requests to one or two servers on three whole agents. In each round, clients send them at random while a host, the
- * hypervisors and the tables fail. Then all is repaired, and the cloud must come to rest in a state that the answers allow. In
- * the end every server must come back, and its deletion must leave nothing.
+ * hypervisors and the tables fail. Then all is repaired, and the cloud must come to rest in a state that the answers allow. One
+ * client then hurries through some tasks. In the end every server must come back, and its deletion must leave nothing.
  */
 import assert from 'node:assert/strict';
 import { minuteMs, secondMs } from '../../../proto/units.ts';
@@ -13,6 +13,7 @@ import { checkTidy } from '../whole/laws/tidy.ts';
 import { buildSite } from '../whole/prepare.ts';
 import { checkFacts, checkImages, checkLeft, checkMachine, readOutcomes } from '../whole/races/checks.ts';
 import { recordOf, send, sendRequests } from '../whole/races/clients.ts';
+import { hurry, watchRecords } from '../whole/races/hurry.ts';
 import { flavorIds, serverPath } from '../whole/races/requests.ts';
 import { driverSteps, openTroubles, troubleHost } from '../whole/races/troubles.ts';
 import { admin } from '../whole/site.ts';
@@ -128,11 +129,12 @@ const bringBack = async (run, server) => {
   assert.equal(server.requests.at(-1).outcome, 'done', `${server.id} has not recovered`);
 };
 
-const playRound = async (run, troubles) => {
+const playRound = async (run, troubles, brokenStep?: string) => {
   const { cloud, random } = run;
   troubles.stepFailureRate = random.pick([0, 0.03, 0.15]);
   if (random.chance(0.2))
     troubles.broken = { step: random.pick(driverSteps), code: random.chance(0.25) ? 'TIMEOUT' : 'INTERNAL' };
+  if (brokenStep) troubles.broken = { step: brokenStep, code: 'INTERNAL' };
   troubles.lossRate = random.pick([0, 0, 0.02]);
   await Promise.all([sendRequests(run), troubleHost(cloud, random.fork(), random.pick(run.servers).id)]);
   Object.assign(troubles, { stepFailureRate: 0, lossRate: 0 });
@@ -141,7 +143,10 @@ const playRound = async (run, troubles) => {
   await comeToRest(run);
 };
 
-export const serversScenario = (plant = (_cloud: Cloud) => {}, { rounds = 3 } = {}): Scenario => ({
+export const serversScenario = (
+  plant = (_cloud: Cloud) => {},
+  { rounds = 3, hurried = 8, brokenStep = undefined } = {},
+): Scenario => ({
   name: 'servers',
   eventsMax: 20_000_000,
   run: (world) =>
@@ -150,6 +155,7 @@ export const serversScenario = (plant = (_cloud: Cloud) => {}, { rounds = 3 } = 
       cloud.areGuestsIdle = true;
       watchMemory(cloud);
       const troubles = openTroubles(cloud);
+      const records = watchRecords(cloud);
       plant(cloud);
       cloud.site = await buildSite(cloud, 'a', [{}, {}, {}]);
       const run = {
@@ -166,8 +172,9 @@ export const serversScenario = (plant = (_cloud: Cloud) => {}, { rounds = 3 } = 
       await comeToRest(run);
       for (const name of ['takePoint', 'attachVolume'])
         for (const server of run.servers) await send(run, server, name);
-      for (let round = 0; round < rounds; round += 1) await playRound(run, troubles);
+      for (let round = 0; round < rounds; round += 1) await playRound(run, troubles, brokenStep);
       await cloud.site.untilGreen(({ code }) => !/^(HOST|LINK)_/.test(code));
+      await hurry(run, records, hurried, () => comeToRest(run));
       for (const server of run.servers) {
         await bringBack(run, server);
         await send(run, server, 'delete');

@@ -70,6 +70,9 @@ function* devicesMatch(model, server, definition) {
   );
   if (server.image && server.status !== 'RESCUE') {
     const [root] = definition.disks;
+    const storage = root.source.kind === 'nbd' ? 'replicated' : 'local';
+    const { 'shoal:root_disk': shown = storage } = flavor.extra_specs;
+    yield differs(`the storage that server ${id} shows`, storage, shown);
     yield differs(
       `the root disk of server ${id}`,
       [flavor.disk * GiB, String(flavor.extra_specs['quota:disk_total_iops_sec'])],

@@ -22,13 +22,15 @@ export const stored = async ({ cloud, projectId, random }, table: string, id: st
 
 export const recordOf = (run, { id }) => stored(run, 'server', id);
 
-export const send = async (run, server, name: string) => {
+/** `repeated` is the `drawn` of an earlier answer. */
+export const send = async (run, server, name: string, repeated?) => {
   const record = await recordOf(run, server);
   if (!record) return undefined;
   // No lease stops such a guest, so the manual has the admin make sure that it is off.
   if (name === 'evacuate' && hasLocalDisks(record) && run.cloud.boxes.some((box) => runsOn(box, server.id)))
     return undefined;
-  const { method, path, url = serverPath(server.id) + path, body, ...effects } = requests[name](run, record);
+  const drawn = repeated ?? requests[name](run, record);
+  const { method, path, url = serverPath(server.id) + path, body, ...effects } = drawn;
   const request = { name, ...effects, sentAt: ++run.ticks };
   run.cloud.operations++;
   const answer = await run.cloud.site.call(admin, method, url, body);
@@ -43,7 +45,7 @@ export const send = async (run, server, name: string) => {
     requestId: answer.headers['x-openstack-request-id'],
     imageId: answer.json?.image_id,
   });
-  return answer;
+  return { ...answer, drawn };
 };
 
 /** Mostly a request that the server's state allows now. It may not any more when the request arrives. */
