@@ -46,8 +46,15 @@ const movesOf = async (operator: Operator, host: string): Promise<HostMoves> =>
 const showHost = async (operator: Operator, host: string): Promise<Host> =>
   (await operator.call('GET /hosts/:host', { host })).host;
 
+/** A drain that could begin stands still when another host or its disks fail. */
+const withStall = async (operator: Operator, reason: string): Promise<string> => {
+  const answer = await operator.call('GET /health').catch(() => undefined);
+  const stall = answer?.health?.details?.find(({ code }) => code === 'REBALANCING_STALLED');
+  return stall ? `${reason}. ${stall.text}` : reason;
+};
+
 /** Undefined once the host has no server that can move, and no data that another host could take. */
-const whyNotDrained = async (operator: Operator, host: string): Promise<string | undefined> => {
+export const whyNotDrained = async (operator: Operator, host: string): Promise<string | undefined> => {
   const { servers } = await operator.call('GET /hosts/:host/servers', { host });
   const movable = servers.filter(({ isMovable }) => isMovable);
   // An older agent cannot say why a server stays.
@@ -71,8 +78,11 @@ const whyNotDrained = async (operator: Operator, host: string): Promise<string |
   if (movable.length > 0) return `${stillToMove(movable)}${remedy}`;
   const { layout } = await operator.call('GET /layout');
   if (!keepsReplica && layout.members.some((member) => member.hostId === hostId))
-    return (await operator.call('GET /layout/plan')).plan.hold ?? `${host} is still in the layout`;
-  return layout.settled ? undefined : `rebalancing to layout ${layout.newest}`;
+    return (
+      (await operator.call('GET /layout/plan')).plan.hold ??
+      withStall(operator, `${host} is still in the layout`)
+    );
+  return layout.settled ? undefined : withStall(operator, `rebalancing to layout ${layout.newest}`);
 };
 
 export const drainHost = async (host: string, { wait }: { wait?: Wait }, command: Command): Promise<void> => {

@@ -4,6 +4,7 @@ import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
+import { whyNotDrained } from '../../cli/command/host-moves.ts';
 import { serverWarning } from '../../cli/command/host-warnings.ts';
 import { adminSocketFolder, adminSocketPath } from '../../proto/admin-socket.ts';
 import { ShoalError } from '../../proto/error.ts';
@@ -80,6 +81,13 @@ test('host drain: --wait says how the servers of a dead host can leave', async (
   const servers = [{ id: '1', name: 'db', isMovable: true }];
   const { err } = await shoal(t, 'host drain a --wait 0', { host: { state: 'dead' }, servers });
   t.regex(err, /still to move: db\. a is down.*shoal server evacuate/);
+});
+
+test('host drain: --wait says why the data has stopped moving', async (t) => {
+  const health = { details: [{ code: 'REBALANCING_STALLED', text: 'It waits for b' }] };
+  const answer = { host: {}, servers: [], layout: { members: [], newest: 2 }, health };
+  const operator = { call: async () => answer };
+  t.is(await whyNotDrained(operator as never, 'a'), 'rebalancing to layout 2. It waits for b');
 });
 
 test('host remove: a host that does not exist gets no warning about its servers', async (t) => {
