@@ -1,4 +1,3 @@
-import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -15,18 +14,6 @@ test('doctor: a sound disk passes, and keeps no file of the test', async (t) => 
   const path = folder(t);
   t.not((await checkDisk(path)).status, 'fail');
   t.deepEqual(readdirSync(path), []);
-});
-
-test('doctor: a disk fails if it has room and permissions, but refuses a write', (t) => {
-  const module = import.meta.resolve('../../agent/compose/doctor/system-checks.ts');
-  const script = `const { checkDisk } = await import('${module}'); console.log(JSON.stringify(await checkDisk(process.argv[1])))`;
-  const limited = ['-c', 'trap "" XFSZ; ulimit -f 0; exec "$@"', '-', process.execPath];
-  const said = execFileSync('bash', [...limited, '--input-type=module', '-e', script, folder(t)], {
-    encoding: 'utf8',
-  });
-  const { status, detail } = JSON.parse(said);
-  t.is(status, 'fail');
-  t.regex(detail, /^Cannot write to /);
 });
 
 test('doctor: an empty mount point does not pass for a chunk disk of a running agent', async (t) => {

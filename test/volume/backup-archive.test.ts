@@ -4,6 +4,9 @@ import { setImmediate } from 'node:timers/promises';
 import test from 'ava';
 import { readArchive, writeArchive } from '../../agent/volume/backup/archive.ts';
 import { extentsOfSparse } from '../../agent/volume/backup/sparse-block.ts';
+import { blocksOf } from '../../agent/volume/image/blocks.ts';
+import { qcow2Stream } from '../../agent/volume/image/qcow2-stream.ts';
+import { exportBlockBytes } from '../../proto/rest/cluster/server-export.ts';
 import { GiB, KiB, MiB } from '../../proto/units.ts';
 
 const pageBytes = 4 * KiB;
@@ -74,16 +77,36 @@ test('a sparse block whose bitmap names other pages than it has is refused', (t)
   t.throws(() => extentsOfSparse(0, block), { code: 'UNPROCESSABLE' });
 });
 
-test.serial('a backup allocates and searches as much memory as scattered data holds', async (t) => {
-  const { backUp } = openStore();
-  const pages = new Map(Array.from({ length: 500 }, (_, at) => [at * 2 * GiB, 1]));
-  const [alloc, equals] = [mock.method(Buffer, 'alloc'), mock.method(Buffer.prototype, 'equals')];
-  t.teardown(() => mock.restoreAll());
-  await backUp(pages, true);
-  const allocated = alloc.mock.calls.reduce((sum, { result }) => sum + result.length, 0);
-  t.true(allocated < 3 * pages.size * pageBytes, `${allocated} bytes`);
-  t.true(equals.mock.callCount() < 3 * pages.size);
-});
+test.serial(
+  'each stream of scattered data allocates and searches as much as it reads or gives',
+  async (t) => {
+    const { backUp, restore } = openStore();
+    const pages = new Map(Array.from({ length: 100 }, (_, at) => [at * 2 * GiB, 1]));
+    async function* read() {
+      for (const offset of pages.keys()) yield { offset, bytes: page };
+    }
+    const page = Buffer.alloc(pageBytes, 1);
+    const lengthOf = (parts) => parts.reduce((sum, { length }) => sum + length, 0);
+    const streams = {
+      backup: () => backUp(pages, true),
+      'backup without a change': () => backUp(pages, true),
+      restore: () => restore().then(() => 0),
+      image: async () => lengthOf(await Array.fromAsync(qcow2Stream(read, 200 * GiB))),
+      export: async () =>
+        lengthOf(await Array.fromAsync(blocksOf(read(), exportBlockBytes), ({ bytes }) => bytes)),
+    };
+    t.teardown(() => mock.restoreAll());
+    for (const [name, run] of Object.entries(streams)) {
+      const allocs = ['alloc', 'allocUnsafe'].map((method) => mock.method(Buffer, method));
+      const equals = mock.method(Buffer.prototype, 'equals');
+      const bytesMax = 3 * Math.max(await run(), pages.size * pageBytes) + MiB;
+      const allocated = lengthOf(allocs.flatMap(({ mock: { calls } }) => calls.map(({ result }) => result)));
+      const searched = lengthOf(equals.mock.calls.map((call) => call.this));
+      mock.restoreAll();
+      t.true(allocated < bytesMax && searched < bytesMax, `${name}: ${allocated} and ${searched} bytes`);
+    }
+  },
+);
 
 test('extents of any length and alignment come back, and those of zeros are not stored', async (t) => {
   const volume = Buffer.alloc(6 * MiB);

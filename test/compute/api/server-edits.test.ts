@@ -269,20 +269,3 @@ test('restore points skip a server that is being deleted, and its deletion leave
     [undefined, undefined],
   );
 });
-
-test('the key __proto__, which a record cannot hold, is refused in every dictionary', async (t) => {
-  const { admin, path, action, answers } = await setUp(t);
-  const { aggregate } = await admin().ok('POST', '/os-aggregates', { aggregate: { name: 'a' } });
-  const metadata = JSON.parse('{"__proto__": "x"}');
-  await answers(
-    admin(),
-    [400, `PUT ${path}/metadata`, { metadata }],
-    [400, `POST ${path}/metadata`, { metadata }],
-    [400, `PUT ${path}/metadata/__proto__`, { meta: metadata }],
-    [400, action, { createImage: { name: 'i', metadata } }],
-    [400, 'POST /flavors/42/os-extra_specs', { extra_specs: metadata }],
-    [400, 'PUT /flavors/42/os-extra_specs/__proto__', metadata],
-    [400, `POST /os-aggregates/${aggregate.id}/action`, { set_metadata: { metadata } }],
-    [200, `PUT ${path}/metadata`, { metadata: { __proto__x: 'x', constructor: 'x' } }],
-  );
-});

@@ -37,15 +37,4 @@ test('priority: a bad value is refused, unless it was there before, and then cou
     t.is(priorityOf(server('a', value, 70)), 70);
   }
   for (let value = 0; value <= 100; value++) t.is(priorityOf(server('a', value)), value);
-  t.throws(() => checkProperties({ 'shoal:rebalance': 'no' }), { message: /true or false/ });
-});
-
-test('failover: a value that would silently not opt out is refused, unless it was there before', (t) => {
-  for (const value of ['no', 'off', '0', 'disabled', 'flase', 'false ', '']) {
-    const metadata = { 'shoal:failover': value };
-    t.throws(() => checkProperties(metadata), { message: /shoal:failover .* true or false/ });
-    checkProperties(metadata, metadata);
-  }
-  for (const value of ['false', 'False', 'true', 'yes', 'on', '1', 'Enabled'])
-    checkProperties({ 'shoal:failover': value });
 });

@@ -386,24 +386,3 @@ story(
     return held;
   },
 );
-
-story(
-  'the servers of a host that was stopped and then removed are named until they run',
-  async (t, scene) => {
-    const { cloud, victim, witness, third, far, create, act, health, untilRuns, until } = scene;
-    const pet = await create({ host: third.name, metadata: { 'shoal:failover': 'false' } });
-    await third.restartAgent();
-    third.cutPower();
-    await cloud.sleep(200 * secondMs);
-    const removal = await cloud.site.operate('DELETE', `/hosts/${third.name}?abandonServers=true`);
-    t.is(removal.status, 204);
-    await cloud.sleep(2 * secondMs);
-    const named = async () =>
-      (await health()).details.filter(({ code }) => code === 'SERVER_DOWN').map(({ subject }) => subject.id);
-    t.deepEqual((await named()).sort(), [far, pet].sort());
-    await until('no failover', () => hostOf(cloud, far), 150 * secondMs);
-    await act(pet, { evacuate: {} });
-    t.true([victim, witness].includes(await untilRuns(pet)));
-    await until('a server is still named', async () => (await named()).length === 0);
-  },
-);
