@@ -80,7 +80,7 @@ const build = async (): Promise<void> => {
   const router = lab.router([front, back], external, ['203.0.113.10', '2001:db8::10']);
   lab.router([foreign], external, ['203.0.113.11', '2001:db8::11']);
   router.forwardedIps = [];
-  Object.assign(world, { router, internet, bound: [] });
+  Object.assign(world, { router, internet, bound: [], unsecured: [] });
 
   let last = 20;
   for (const [at, hostId] of ['a', 'b'].entries()) {
@@ -121,6 +121,7 @@ const build = async (): Promise<void> => {
     await open.sh(`ip address add ${virtual} dev eth0; ip address add ${routed} dev lo`);
     router.floatingIps.push({ address: open.address, portId: `unbound ${at}`, fixedAddress: virtual });
     router.routes.push({ destination: `10.7.${at}.0/24`, nexthop: open.target.fixedAddress });
+    world.unsecured.push(open);
     open.add('a server without port security');
     open.add('a virtual IP', { addresses: [virtual], floating: { address: open.address, kind: 'virtual' } });
     open.add('an extra route', { addresses: [routed] });
@@ -204,6 +205,23 @@ for (const hasSnat of [true, false])
     for (const host of Object.values(world.lab.hosts))
       for (let turn = 0; turn < 8; turn++) t.deepEqual(await host.audit(), []);
   });
+
+test("no answer to a guest that sends from a host's address reaches the host", async (t) => {
+  if (!world.lab) await build();
+  world.router.gateway.enableSnat = false;
+  await world.lab.sync();
+  const host = machines.find(({ side }) => side === 'host');
+  const targets = machines.filter(({ side }) => side === 'lan').flatMap(({ addresses }) => addresses);
+  await host.call([]);
+  for (const guest of world.unsecured)
+    for (const to of targets) {
+      const from = host.addresses.find((address) => isIPv6(address) === isIPv6(to));
+      const [target, source] = [to, from].map((address) => (isIPv6(address) ? `[${address}]` : address));
+      await guest.sh(`ip address add ${from} dev eth0 ${isIPv6(from) ? 'nodad' : ''}
+        echo | socat -t 0.5 - UDP-SENDTO:${target}:7,bind=${source}:7; ip address del ${from}/${isIPv6(from) ? 128 : 32} dev eth0`);
+    }
+  t.deepEqual((await host.call([])).heard, []);
+});
 
 /** Gives the floating IPs to the two servers that have had one, and none to a server beyond the list. */
 const associate = (...addresses: string[]): void => {

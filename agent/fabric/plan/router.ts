@@ -191,7 +191,7 @@ const translation = (
     localIps.map(({ fixedAddress, portId }) => `${fixedAddress} : ${view.indexOf(portId)}`),
   );
   return [
-    ...(detoured.length > 0 ? addressSets('hosts', addressesOfHosts(view)) : []),
+    ...addressSets('hosts', addressesOfHosts(view)),
     ...forwarding.chains,
     hookChain('filter', 'prerouting', -300, [
       ...hairpin.tracking,
@@ -238,6 +238,11 @@ const translation = (
       enableSnat
         ? `oifname "tr*" snat ip to ${transitAddress}`
         : withSet('oifname "tr*" ip daddr', publicAddresses(router), `snat ip to ${transitAddress}`),
+    ]),
+    // After NAT. A switch would take such a packet for the host's request, and pass the answers to any of its ports.
+    hookChain('filter', 'postrouting', 200, [
+      'oifname "tr*" ip saddr @hosts_4 drop',
+      'oifname "tr*" ip6 saddr @hosts_6 drop',
     ]),
   ];
 };
