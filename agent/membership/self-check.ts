@@ -153,7 +153,13 @@ const startWatch = (
         resolve(outcome);
       };
       const giveUp = (): void => end({ is: 'silent', why: 'there is no answer' });
-      const cancel = runtime.timers.after(roundMs, giveUp);
+      // In steps, so that a stall of the agent uses up only one.
+      const wait = (leftMs: number): (() => void) =>
+        runtime.timers.after(secondMs, () => {
+          if (leftMs > secondMs) cancel = wait(leftMs - secondMs);
+          else giveUp();
+        });
+      let cancel = wait(roundMs);
       signal?.addEventListener('abort', giveUp);
       waiters.add(end);
       if (isPending) return;

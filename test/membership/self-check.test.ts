@@ -75,6 +75,17 @@ test('self-check: a stall of the agent itself is no sickness', async (t) => {
   t.false(await scene.isSickAfter(5));
 });
 
+test('self-check: a stall of the agent itself fails no trial', async (t) => {
+  const { check, host, pass, runtime } = openScene(async () => {});
+  check.watch('machines', () => runtime.timers.sleep(70 * secondMs));
+  const refusal = check.tryStart();
+  host.pause();
+  await pass(60);
+  host.resume();
+  await pass(15);
+  t.is(await refusal, undefined);
+});
+
 test('self-check: a caller learns of a fault before the host counts as sick', async (t) => {
   const { check, ...scene } = openScene(({ attempts }) => (attempts > 1 ? failWith('EIO')() : undefined));
   t.deepEqual([await check.passes(), await check.passes()], [true, false]);
