@@ -24,6 +24,7 @@ const fileFaults: Readonly<Record<string, readonly [ErrorCode, string]>> = {
   ENOTDIR: ['BAD_REQUEST', 'a part of its path is not a folder'],
   ENAMETOOLONG: ['BAD_REQUEST', 'the name is too long'],
   ENOSPC: ['DISK_FULL', 'the disk is full'],
+  EPIPE: ['INTERNAL', 'its reader has gone'],
 };
 
 /** A file that the user cannot use is not a bug of shoal. */

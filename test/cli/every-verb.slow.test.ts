@@ -178,6 +178,8 @@ test.serial('a verb that only streams ends quietly when its reader has gone', as
     const { status, err } = await withoutReader(wordsFor(line));
     t.deepEqual([status, /^shoal:/m.test(err)], [0, false], line);
   }
+  const { status, err } = await withoutReader(wordsFor(`${downloads[0]} /dev/stdout`));
+  t.deepEqual([status, /its reader has gone/.test(err)], [1, true], err);
 });
 
 test.serial(
