@@ -27,7 +27,8 @@ const whyDown = (members: Members, server: Server): string | undefined => {
   if (isEvacuating(server) && vmState !== 'error')
     return !member || member.state === 'left' ? waitsForLease : undefined;
   if (vmState !== 'error') return undefined;
-  const isWaiting = !member && !isEvacuating(server) && isStranded(server);
+  // A failover keeps an error.
+  const isWaiting = !member && !isEvacuating(server) && isStranded(server) && server.vmState !== 'error';
   return isWaiting ? `${fault?.message} ${waitsForLease}` : `${fault?.message}`;
 };
 

@@ -13,6 +13,7 @@ import { serveHostCalls } from '../../../agent/compute/host/serve-host-calls.ts'
 import { openLeases, renewed } from '../../../agent/compute/lease/lease.ts';
 import { startLeaseWatcher } from '../../../agent/compute/lease/watcher.ts';
 import { downNamedMs } from '../../../agent/compute/limits.ts';
+import { openOrphans } from '../../../agent/compute/move/orphans.ts';
 import { GiB, MiB } from '../../../proto/units.ts';
 import { fakeBuses, fakeGpu } from '../../fake/device-buses.ts';
 import { useVirtualTime } from '../../fake/steady-time.ts';
@@ -79,6 +80,16 @@ test('health says that a server does not run only if its machine was seen', asyn
     'SERVER_DOWN: Server x may not run. No driver',
     'SERVER_DOWN: Server y does not run. No memory',
   ]);
+});
+
+test('health promises no start to a server in ERROR whose host was removed', async (t) => {
+  const orphans = openOrphans(await openParts());
+  const servers = ['active', 'error'].map((vmState) => running({ host: 'removed', vmState }));
+  orphans.note('removed', servers);
+  t.deepEqual(
+    orphans.findings().map(({ text }) => text.includes('starts on another host')),
+    [true, false],
+  );
 });
 
 test('a claim is released at once only without a machine, and a host without a hypervisor says why', async (t) => {
