@@ -322,6 +322,7 @@ story(
     await create({ host: victim.name });
     prepared.clear();
     await cloud.site.untilGreen();
+    await cloud.sleep(10 * secondMs);
     t.is(await hostFor({ host: victim.name }), victim.name);
   },
   (cloud) => {
