@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { nextRecord, privateKeyOf } from '../../agent/fabric/encryption/own-key.ts';
 import { openKernel } from '../../agent/fabric/kernel.ts';
 import { auditPeriodMs, openFabric } from '../../agent/fabric/open-fabric.ts';
+import { allPids, argumentsOf } from '../../agent/fabric/system/processes.ts';
 import { systemRuntime } from '../../agent/runtime/system/runtime.ts';
 import { ShoalError } from '../../proto/error.ts';
 import { openBox, sh } from './box.ts';
@@ -203,6 +204,12 @@ export const openLab = async (hostIds, settings = {}) => {
         gateway,
       });
       return topology.routers.at(-1);
+    },
+    /** Runs a command in a host's copy of the router. */
+    async inRouter(hostId, router, script) {
+      const [tag] = argumentsOf(Number((await lab.hosts[hostId].namespace()).split('/')[2]))[0].split('/');
+      const holder = allPids().find((pid) => argumentsOf(pid)[0] === `${tag}/router-${router.id}`);
+      return (await sh(`nsenter --net -t ${holder} ${script}`)).trim();
     },
     async box() {
       boxes.push(await openBox());

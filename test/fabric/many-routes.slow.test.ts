@@ -1,6 +1,5 @@
 /** A router as Kubernetes' route controller leaves it: one route and one address pair for each node's pods. */
 import ava from 'ava';
-import { allPids, argumentsOf } from '../../agent/fabric/system/processes.ts';
 import { routerRoutesMax } from '../../proto/rest/network/bodies.ts';
 import { lacking, skipIf } from '../skip.ts';
 import { notIsolated, sh } from './box.ts';
@@ -20,11 +19,7 @@ ava.afterEach((t) =>
 );
 
 const podsOf = (node) => `100.${64 + (node >> 8)}.${node & 255}`;
-const inRouter = async (hostId, script) => {
-  const [tag] = argumentsOf(Number((await world.lab.hosts[hostId].namespace()).split('/')[2]))[0].split('/');
-  const holder = allPids().find((pid) => argumentsOf(pid)[0] === `${tag}/router-${world.router.id}`);
-  return (await sh(`nsenter --net -t ${holder} ${script}`)).trim();
-};
+const inRouter = (hostId, script) => world.lab.inRouter(hostId, world.router, script);
 
 test('pods reach each other across hosts through 1,000 routes, and the router tracks none of it', async (t) => {
   await sh('ip link add outside up type bridge');

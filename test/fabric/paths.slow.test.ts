@@ -128,7 +128,7 @@ const build = async (): Promise<void> => {
   }
 };
 
-/** What the manual promises: the caller's address as the server sees it, '' if the way is closed, or nothing. */
+/** What the manual promises: the caller's address as the server sees it, or '' if the way is closed. */
 const promised = (
   caller: Machine,
   from: string,
@@ -139,7 +139,6 @@ const promised = (
   const isPrivate = to !== server.floating?.address && ['tenant', 'stranger'].includes(server.side);
   if (isIPv6(to) || (isPrivate && caller.side === server.side)) return from;
   if (isPrivate && (hasSnat || server.side === 'stranger')) return '';
-  if (isPrivate && server.floating?.kind === 'virtual') return undefined;
   if (caller.floating && caller.floating.kind !== 'forwarded') return caller.floating.address;
   const isTranslated =
     caller.side === 'tenant' ? hasSnat || server.side === 'tenant' : caller.side === 'stranger';
@@ -152,9 +151,6 @@ function* pathsBetween(caller: Machine, server: Machine, hasSnat: boolean): Gene
     const seen = from && promised(caller, from, server, to, hasSnat);
     if (!from || seen === undefined) continue;
     const isForwarded = server.floating?.kind === 'forwarded' && to === server.floating.address;
-    const isTarget = server.floating?.kind === 'forwarded' && !isForwarded;
-    // The forwarded port answers from the floating IP.
-    if (isTarget && seen && caller.side !== 'tenant') continue;
     const isGuarded = server.side === 'host' && !['outside', 'host'].includes(caller.side);
     const answers = { icmp: seen && !isForwarded ? to : '', other: isGuarded ? '' : seen };
     for (const protocol of ['tcp', 'udp', 'fragments', 'icmp'] as const)
@@ -181,6 +177,10 @@ const walk = async (paths: readonly Path[], seconds: number): Promise<string[]> 
 const check = async (t, protocols: readonly Call['protocol'][]): Promise<void> => {
   const { lab, router } = world;
   await lab.sync();
+  t.deepEqual(
+    Object.values(lab.hosts).flatMap((host) => host.problems()),
+    [],
+  );
   const paths = machines
     .flatMap((caller) =>
       machines.flatMap((server) => [...pathsBetween(caller, server, router.gateway.enableSnat)]),
@@ -191,10 +191,6 @@ const check = async (t, protocols: readonly Call['protocol'][]): Promise<void> =
   const heard = (await Promise.all(machines.map(({ call }) => call([])))).flatMap((each) => each.heard);
   wrong.push(...closed.flatMap(({ name }) => (heard.includes(name) ? `${name}: arrived` : [])));
   t.deepEqual(wrong.slice(0, 20), [], `${wrong.length} of ${paths.length} paths`);
-  t.deepEqual(
-    Object.values(lab.hosts).flatMap((host) => host.problems()),
-    [],
-  );
 };
 
 for (const hasSnat of [true, false])
@@ -221,6 +217,27 @@ test("no answer to a guest that sends from a host's address reaches the host", a
         echo | socat -t 0.5 - UDP-SENDTO:${target}:7,bind=${source}:7; ip address del ${from}/${isIPv6(from) ? 128 : 32} dev eth0`);
     }
   t.deepEqual((await host.call([])).heard, []);
+});
+
+test('without SNAT, what is translated without state leaves no lasting entry in a router', async (t) => {
+  if (!world.lab) await build();
+  const { lab, router } = world;
+  router.gateway.enableSnat = false;
+  await lab.sync();
+  const outside = machines.find(({ side }) => side === 'outside');
+  const servers = machines.filter(({ floating }) => floating && floating.kind !== 'bound');
+  const paths = servers
+    .flatMap((server) => [...pathsBetween(outside, server, false)])
+    .filter(({ protocol, to }) => protocol === 'tcp' && to.startsWith('203.'));
+  t.is(paths.length, 4);
+  t.deepEqual(await walk(paths, 40), []);
+  for (const hostId of Object.keys(lab.hosts)) {
+    const table = await lab.inRouter(hostId, router, 'cat /proc/net/nf_conntrack');
+    const lasting = table
+      .split('\n')
+      .filter((row) => Number(/ tcp +6 (\d+) \w+ src=\S+ dst=\S+ sport=7 .*UNREPLIED/.exec(row)?.[1]) > 2);
+    t.deepEqual(lasting, []);
+  }
 });
 
 /** Gives the floating IPs to the two servers that have had one, and none to a server beyond the list. */

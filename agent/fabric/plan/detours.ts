@@ -2,16 +2,31 @@
  * A request for a routed prefix enters through the holder, and the server's own host sends the reply. Two parts of the
  * way back keep state and so must have seen the request. Each gets a detour (docs/design/data-plane.md#detours).
  */
-import { defaultRoute, versionOf } from '../spec/addresses.ts';
+import { asCidr, contains, defaultRoute, versionOf } from '../spec/addresses.ts';
 import type { FloatingIpSpec, NetworkSpec } from '../spec/topology.ts';
-import type { Gateway } from './gateway.ts';
+import { type Gateway, statelessIpsOf } from './gateway.ts';
 import { type HostView, networkOf } from './host-view.ts';
 import { familyOf, type Lines, withSet } from './nftables.ts';
 
 /** The source of frames that must pass the router on the server's host. */
 export const detourMac = 'fa:16:3f:00:00:01';
 
+/**
+ * How the holder's router shows its switch a request for a fixed address to which it also sends translated ones. No
+ * forwarded packet has this TTL, and no packet mark leaves a namespace.
+ */
+export const detourTtl = 0;
+const restoredTtl = 64;
+
 export type RequestDetours = Record<'tag' | 'divert', Lines>;
+type Target = Pick<FloatingIpSpec, 'portId' | 'fixedAddress'>;
+
+/** Frames for a moving port reach both of its hosts. Only one may divert them, or the guest would get each twice. */
+const mayBeHere = (view: HostView, { ports }: NetworkSpec, { portId, fixedAddress }: Target): boolean =>
+  (ports.find(({ id }) => id === portId)?.hostId ?? view.self) === view.self ||
+  ports.some(({ addressPairs }) =>
+    addressPairs.some(({ address }) => asCidr(address) === asCidr(fixedAddress)),
+  );
 
 /**
  * For the bridge filter. Without SNAT, the router on a server's host would translate the reply from a fixed address
@@ -26,28 +41,43 @@ export const requestDetours = (
 ): RequestDetours => {
   const router = view.routers.find(({ id }) => id === gateway.routerId);
   if (!router || gateway.enableSnat) return { tag: [], divert: [] };
-  const translated = new Set([...gateway.localIps, ...gateway.movingIps, ...gateway.virtualIps]);
+  const stateless = [...statelessIpsOf(gateway), ...gateway.forwardedIps.flatMap(({ rules }) => rules)];
+  const translated = new Set([...gateway.localIps, ...statelessIpsOf(gateway)]);
   const remoteIps = gateway.isHolder ? router.floatingIps.filter((ip) => !translated.has(ip)) : [];
   const inner = gateway.routedCidrs.filter((cidr) => versionOf(cidr) === 4 && cidr !== defaultRoute[4]);
   const rules = router.interfaces
     .filter((port) => port.adminStateUp)
     .map((port) => {
       const network = networkOf(view, port);
+      const from = `iifname "rt${view.indexOf(port.id)}"`;
       const links = linksOf(network).map((name) => `"${name}"`);
-      const to = (ips: readonly FloatingIpSpec[], then: string): string | false =>
+      const to = (targets: readonly Target[], then: string): string | false =>
         withSet(
           'ip daddr',
-          ips.flatMap((ip) => (network.ports.some(({ id }) => id === ip.portId) ? ip.fixedAddress : [])),
+          targets
+            .map(({ fixedAddress }) => fixedAddress)
+            .filter((address) => network.subnets.some(({ cidr }) => contains(cidr, address))),
           then,
         );
-      const tag = to(remoteIps, `${withSet('ip saddr !=', inner) || ''} ether saddr set ${detourMac}`);
-      const divert = to(gateway.localIps, `ether daddr set ${port.macAddress}`);
+      const tags = [
+        to(remoteIps, withSet('ip saddr !=', inner) || ''),
+        stateless.length > 0 && `ip ttl ${detourTtl}`,
+      ];
+      const divert = to(
+        [...gateway.localIps, ...stateless.filter((target) => mayBeHere(view, network, target))],
+        `ether daddr set ${port.macAddress}`,
+      );
       return {
-        tag: tag && withSet(`iifname "rt${view.indexOf(port.id)}" oifname`, links, tag),
+        tag: [
+          ...tags.map(
+            (match) => match && withSet(`${from} oifname`, links, `${match} ether saddr set ${detourMac}`),
+          ),
+          stateless.length > 0 && `${from} ip ttl ${detourTtl} ip ttl set ${restoredTtl}`,
+        ],
         divert: divert && withSet(`ether saddr ${detourMac} iifname`, links, divert),
       };
     });
-  return { tag: rules.map(({ tag }) => tag), divert: rules.map(({ divert }) => divert) };
+  return { tag: rules.flatMap(({ tag }) => tag), divert: rules.map(({ divert }) => divert) };
 };
 
 /** The router's external address of each IP version, by which other hosts reach the holder. */

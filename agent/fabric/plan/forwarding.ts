@@ -7,8 +7,12 @@ import { chain, type Lines, withSet } from './nftables.ts';
 
 export interface ForwardingRules {
   readonly chains: Lines;
-  /** Before connection tracking. */
-  readonly prerouting: Lines;
+  /** Before connection tracking, as are the next two. */
+  readonly inward: string | false;
+  /** Accepts what comes from an internal port. */
+  readonly replies: string | false;
+  /** The end of a rule that accepts what is sent straight to an internal port. */
+  readonly toTargets: string | false;
   readonly forward: Lines;
 }
 
@@ -41,11 +45,20 @@ const inward = ({ address, rules }: ForwardedIpSpec): string =>
 const outward = (
   fixedAddress: string,
   rules: readonly (ForwardingSpec & { readonly address: string })[],
-): string[] => [
+  isRouted: boolean,
+): Lines => [
   chain(
-    chainName('untracked', fixedAddress),
-    rules.map(({ protocol, internal }) => `${matchPorts(`${protocol} sport`, internal)} notrack accept`),
+    chainName('replies', fixedAddress),
+    rules.map(
+      ({ protocol, internal }) =>
+        `${matchPorts(`${protocol} sport`, internal)} ${isRouted ? '' : 'notrack '}accept`,
+    ),
   ),
+  isRouted &&
+    chain(
+      chainName('direct', fixedAddress),
+      rules.map(({ protocol, internal }) => `${matchPorts(`${protocol} dport`, internal)} accept`),
+    ),
   chain(
     chainName('outward', fixedAddress),
     rules.map(
@@ -55,7 +68,8 @@ const outward = (
   ),
 ];
 
-export const forwardingRules = (ips: readonly ForwardedIpSpec[]): ForwardingRules => {
+/** `isRouted`: the targets are also reached at their fixed addresses, so their replies are looked up. */
+export const forwardingRules = (ips: readonly ForwardedIpSpec[], isRouted: boolean): ForwardingRules => {
   const byTarget = Map.groupBy(
     ips.flatMap(({ address, rules }) => rules.map((rule) => ({ ...rule, address }))),
     ({ fixedAddress }) => fixedAddress,
@@ -67,15 +81,14 @@ export const forwardingRules = (ips: readonly ForwardedIpSpec[]): ForwardingRule
     );
   const targets = [...byTarget.keys()];
   return {
-    chains: [...ips.map(inward), ...[...byTarget].flatMap((target) => outward(...target))],
-    prerouting: [
-      jump(
-        'iifname "tr*" ip daddr',
-        'inward',
-        ips.map(({ address }) => address),
-      ),
-      jump('iifname "rt*" ip saddr', 'untracked', targets),
-    ],
+    chains: [...ips.map(inward), ...[...byTarget].flatMap((target) => outward(...target, isRouted))],
+    inward: jump(
+      'iifname "tr*" ip daddr',
+      'inward',
+      ips.map(({ address }) => address),
+    ),
+    replies: jump('iifname "rt*" ip saddr', 'replies', targets),
+    toTargets: isRouted && jump('ip daddr', 'direct', targets),
     forward: [jump('oifname "tr*" ip saddr', 'outward', targets)],
   };
 };

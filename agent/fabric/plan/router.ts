@@ -6,8 +6,9 @@ import { type AttachedPlan, type Attachment, innerLink } from './attachment.ts';
 import { hairpinFlows } from './balancer-clients.ts';
 import { hairpinRules } from './balancer-hairpin.ts';
 import { connectionLimits } from './connection-limits.ts';
-import { detourMac, repliesToHosts } from './detours.ts';
+import { repliesToHosts } from './detours.ts';
 import { nameserversOf, rangeAround } from './dhcp.ts';
+import { fixedAddressRules } from './fixed-addresses.ts';
 import { forwardingRules } from './forwarding.ts';
 import { type Gateway, routerNamespace, statelessIpsOf } from './gateway.ts';
 import {
@@ -131,13 +132,14 @@ const publicAddresses = ({ floatingIps, forwardedIps = [] }: RouterSpec): string
 
 /**
  * Only what is translated is tracked. It is marked for the connection limits: with the local port and the direction,
- * or with the router for what belongs to no port.
+ * or with the router for what belongs to no port. `replies` decide for what is translated without state.
  */
 const tracking = (
   view: HostView,
   router: RouterSpec,
   gateway: Gateway,
   inside: readonly RouterLink[],
+  replies: Lines,
 ): Lines => {
   const { localIps, localPorts, routerId } = gateway;
   const senders = inside.flatMap(({ name, network }) =>
@@ -157,10 +159,11 @@ const tracking = (
     'meta nfproto ipv6 notrack accept',
     'iifname "gw*" notrack accept',
     withSet(`iifname "rt*" ${proxies ? `${proxies} ` : ''}ip daddr`, cidrs, 'notrack accept'),
-    !gateway.enableSnat &&
-      `iifname "rt*" ${withSet('ip saddr !=', translated) || ''} ${withSet('ip daddr !=', publicAddresses(router)) || ''} notrack accept`,
     `iifname "rt*" meta mark set ${senderMark(view.indexOf(routerId))}`,
     withSet('meta mark set iifname . ether saddr map', senders),
+    ...replies,
+    !gateway.enableSnat &&
+      `iifname "rt*" ${withSet('ip saddr !=', translated) || ''} ${withSet('ip daddr !=', publicAddresses(router)) || ''} notrack accept`,
     `iifname "tr*" meta mark set ${view.indexOf(routerId)}`,
     withSet(
       'iifname "tr*" meta mark set ip daddr map',
@@ -183,25 +186,20 @@ const translation = (
   // Each association has its own conntrack zone, so its translations end when it does.
   const zones = (key: 'address' | 'fixedAddress'): string[] =>
     localIps.map((ip) => `${ip[key]} : ${view.indexOf(`${ip.address} ${ip.portId} ${ip.fixedAddress}`)}`);
-  const forwarding = forwardingRules(gateway.forwardedIps);
+  const forwarding = forwardingRules(gateway.forwardedIps, !enableSnat);
   const hairpin = hairpinRules(view, gateway);
   const detoured = gateway.isHolder ? repliesToHosts(gateway) : [];
-  const limited = withSet(
-    'meta mark set ip daddr map',
-    localIps.map(({ fixedAddress, portId }) => `${fixedAddress} : ${view.indexOf(portId)}`),
-  );
+  const fixed = fixedAddressRules(view, gateway, zones('fixedAddress'), forwarding.toTargets);
   return [
     ...addressSets('hosts', addressesOfHosts(view)),
     ...forwarding.chains,
+    ...fixed.chains,
     hookChain('filter', 'prerouting', -300, [
       ...hairpin.tracking,
-      ...forwarding.prerouting,
-      // The entry of a request for the fixed address keeps its reply from being translated.
-      ...(enableSnat ? [] : ['iifname "gw*"', `iifname "rt*" ether saddr ${detourMac}`]).map((from) =>
-        withSet(`${from} ct zone set ip daddr map`, zones('fixedAddress'), `${limited} accept`),
-      ),
+      forwarding.inward,
+      ...fixed.requests,
       untrackedRoutes(router, gateway),
-      ...tracking(view, router, gateway, inside),
+      ...tracking(view, router, gateway, inside, [forwarding.replies, ...fixed.replies]),
       withSet('iifname "tr*" ct zone set ip daddr map', zones('address')),
       withSet('iifname "rt*" ct zone set ip saddr map', zones('fixedAddress')),
       withSet('iifname "tr*" ip daddr set ip daddr map', inward(statelessIps), 'notrack'),
@@ -221,16 +219,21 @@ const translation = (
       enableSnat && 'meta nfproto ipv4 iifname "gw*" drop',
       // NAT skips invalid packets, which would leave with their private address.
       enableSnat && 'meta nfproto ipv4 oifname "tr*" ct state invalid drop',
+      ...fixed.forward,
       withSet('oifname "tr*" ip saddr set ip saddr map', outward(statelessIps)),
       ...forwarding.forward,
     ]),
-    // For a floating IP that points at one of the router's own interfaces.
+    // For a floating IP that points at one of the router's own interfaces. A reply to an untracked ping is invalid.
     ownIps.length > 0 &&
-      hookChain('filter', 'output', -300, [
-        withSet('oifname "tr*" icmp type echo-reply ip saddr set ip saddr map', outward(ownIps), 'notrack'),
+      hookChain('filter', 'output', 0, [
+        withSet(
+          'oifname "tr*" icmp type echo-reply ct state invalid ip saddr set ip saddr map',
+          outward(ownIps),
+        ),
       ]),
     hookChain('nat', 'postrouting', 100, [
       ...hairpin.snat,
+      ...fixed.snat,
       ...proxyAddresses(gateway, inside).map(
         ({ cidr, address }) => `ip saddr ${edgeTransit[4]} ip daddr ${cidr} snat ip to ${address}`,
       ),

@@ -1,0 +1,72 @@
+/**
+ * Without SNAT, a server behind a floating IP is also reached at its fixed address. The router on its host tracks such
+ * requests, and translates no reply to them (docs/design/data-plane.md#detours).
+ */
+import { detourMac, detourTtl } from './detours.ts';
+import { type Gateway, statelessIpsOf } from './gateway.ts';
+import type { HostView } from './host-view.ts';
+import { chain, type Lines, withSet } from './nftables.ts';
+
+/** By the place in the router's table. */
+export type FixedAddressRules = Record<'chains' | 'requests' | 'replies' | 'forward' | 'snat', Lines>;
+
+/**
+ * To look a packet up makes an entry for it. If the packet is then translated without state, the entry never sees the
+ * other direction, and would stay for minutes after its connection.
+ */
+const briefEntry =
+  'ct timeout brief { protocol tcp; l3proto ip; policy = { syn_sent: 2, established: 2, fin_wait: 2, close_wait: 2, last_ack: 2, retrans: 2, unack: 2 }; }';
+
+/** `zones` maps each fixed address that is translated with state to its conntrack zone. */
+export const fixedAddressRules = (
+  view: HostView,
+  gateway: Gateway,
+  zones: readonly string[],
+  toForwardedPorts: string | false,
+): FixedAddressRules => {
+  if (gateway.enableSnat) return { chains: [], requests: [], replies: [], forward: [], snat: [] };
+  const { localIps, forwardedIps } = gateway;
+  const statelessIps = statelessIpsOf(gateway);
+  const stateless = [...statelessIps, ...forwardedIps.flatMap(({ rules }) => rules)];
+  const addressesOf = (targets: typeof stateless): string[] =>
+    targets.map(({ fixedAddress }) => fixedAddress);
+  const limited = withSet('meta mark set ip daddr map', [
+    ...new Map(
+      [...localIps, ...stateless].map(({ fixedAddress, portId }) => [
+        fixedAddress,
+        `${fixedAddress} : ${view.indexOf(portId)}`,
+      ]),
+    ).values(),
+  ]);
+  const translated = withSet(
+    'oifname "tr*" ip saddr',
+    [...statelessIps, ...forwardedIps].map(({ address }) => address),
+  );
+  return {
+    chains: translated
+      ? [
+          briefEntry,
+          chain('brief_entries', [
+            'type filter hook forward priority 5',
+            `${translated} meta l4proto tcp ct state new ct timeout set "brief"`,
+          ]),
+        ]
+      : [],
+    requests: ['iifname "gw*"', `iifname "rt*" ether saddr ${detourMac}`].flatMap((from) => [
+      withSet(`${from} ip daddr`, addressesOf(statelessIps), `${limited} accept`),
+      toForwardedPorts && `${from} ${limited} ${toForwardedPorts}`,
+      withSet(`${from} ct zone set ip daddr map`, zones, `${limited} accept`),
+    ]),
+    replies: [withSet('iifname "rt*" ip saddr', addressesOf(statelessIps), 'accept')],
+    forward: [
+      withSet(
+        'iifname "gw*" ct state != untracked ip daddr',
+        addressesOf(stateless),
+        `ip ttl set ${detourTtl}`,
+      ),
+      // What comes through a floating IP without state is not tracked, so the reply to it is never established.
+      translated && 'oifname "tr*" ct state established,related accept',
+    ],
+    snat: [translated && `${translated} accept`],
+  };
+};
