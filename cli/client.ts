@@ -170,6 +170,8 @@ export const connect = async (choice: CloudChoice): Promise<Client> => {
   if (directory === undefined) return connectWithCredentials(choice);
   return openHostLogin(directory).then(connectOnHost, (error: unknown) =>
     // The host's own file also serves while its agent is down, or of an older release.
-    mayExist(join(directory, 'clouds.yaml')) ? connectWithCredentials(choice) : Promise.reject(error),
+    !hasCode(error, 'BUSY') && mayExist(join(directory, 'clouds.yaml'))
+      ? connectWithCredentials(choice)
+      : Promise.reject(error),
   );
 };

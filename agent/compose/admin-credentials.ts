@@ -8,6 +8,7 @@ import { serveKeys } from '../cluster/keys/serve-keys.ts';
 import { explainQuorum } from '../cluster/quorum-advice.ts';
 import { frame } from '../http/frame.ts';
 import { isAdmin } from '../http/port.ts';
+import { retry } from '../runtime/retry.ts';
 import type { Core } from './core.ts';
 import { type CloudAddress, cloudsYaml, newPassword, writeCredentials } from './credentials.ts';
 import { otherEndpoints } from './frontend.ts';
@@ -17,6 +18,9 @@ import type { Services } from './services.ts';
 
 /** People run this by hand. */
 const resetsWaitingMax = 8;
+/** For this long after its start, an agent that is not ready lets a login wait. */
+const startMs = 30_000;
+const startPollMs = 200;
 
 export const serveAdminCredentials = (
   core: Core,
@@ -36,6 +40,21 @@ export const serveAdminCredentials = (
   };
   // One at a time, so that the file holds the password that was set last.
   const resets = serial('password reset', resetsWaitingMax);
+
+  // The first start of a cluster creates the admin, after the service manager has been told that the agent runs.
+  const startEndsMs = core.runtime.clock.monotonicMs() + startMs;
+  const issueToken: typeof identity.issueAdminToken = (projectId) => {
+    let wasReady = false;
+    const forMs = startEndsMs - core.runtime.clock.monotonicMs();
+    return retry(core.runtime, { forMs, shouldRetry: () => !wasReady, pauseMs: () => startPollMs }, () => {
+      wasReady = isReady();
+      return identity.issueAdminToken(projectId);
+    }).catch((cause: unknown) => {
+      if (hasCode(cause, 'CONFLICT') && !wasReady)
+        throw new ShoalError('BUSY', 'Cannot log in: the agent is still starting. Try again in a moment');
+      return explainQuorum('log in')(cause);
+    });
+  };
 
   serve(adminRoutes.resetAdminPassword, (request) =>
     resets.run(async () => {
@@ -57,14 +76,7 @@ export const serveAdminCredentials = (
   });
 
   serve(adminRoutes.createAdminToken, async (request) => {
-    const { token, payload, principal, projectId } = await identity
-      .issueAdminToken(request.body.projectId)
-      .catch((cause: unknown) => {
-        // The first start of a cluster creates the admin.
-        if (hasCode(cause, 'CONFLICT') && !isReady())
-          throw new ShoalError('BUSY', 'Cannot log in: the agent is still starting. Try again in a moment');
-        return explainQuorum('log in')(cause);
-      });
+    const { token, payload, principal, projectId } = await issueToken(request.body.projectId);
     request.record('token.issue', payload.auditId);
     const body = {
       token,

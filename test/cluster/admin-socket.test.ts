@@ -57,6 +57,10 @@ await writeFile(
 const { runtime, lines } = recordingRuntime();
 const agent = await startAgent({ runtime, machine: systemMachine }, data);
 const socket = await connectAdminSocket(data);
+const firstLogin = await openHostLogin(data).then(
+  () => 'logged in',
+  ({ message }) => message,
+);
 await until('it is ready', async () => (await fetch(`${agent.apiUrl}/cluster/v1/ready`)).ok);
 test.after.always(async () => {
   await agent.stop();
@@ -104,6 +108,10 @@ test.serial(
       t.is((await call(id, 'POST', `/cluster${path}`, {})).status, 404);
   },
 );
+
+test.serial('admin socket: a login waits for the first start of the cluster', (t) => {
+  t.is(firstLogin, 'logged in');
+});
 
 test.serial('shoal init: chunks are kept in the directories that it is given, and in no other', async (t) => {
   t.deepEqual(readConfig(data).chunkDirectories, disks);
