@@ -122,6 +122,23 @@ test('a guest without port security is bounded in its router, and so are its bro
   t.true(broadcasts.switched > 0 && broadcasts.switched <= 2 * limit, JSON.stringify(broadcasts));
 });
 
+test('without SNAT, replies from a virtual IP do not count as connections that its holder opens', async (t) => {
+  const { lab, internet, network, router } = world;
+  const holder = await lab.guest('a', network, ['10.0.0.13'], { portSecurity: false });
+  await holder.sh('ip address add 10.0.0.99/32 dev eth0');
+  router.gateway.enableSnat = false;
+  router.floatingIps.push(
+    { address: '203.0.113.13', portId: holder.port.id, fixedAddress: '10.0.0.13' },
+    { address: '203.0.113.99', portId: 'unbound', fixedAddress: '10.0.0.99' },
+  );
+  await lab.sync();
+  await holder.sh('ip route replace 203.0.113.2 via 10.0.0.1 src 10.0.0.99');
+  await internet.sh('ip address add 203.0.113.2/32 dev eth0');
+  // To the router, each of these looks like the first reply of a flow.
+  t.true(isAtLimit((await added(() => flood(holder, '203.0.113.2'))).routed));
+  t.is(await holder.call('203.0.113.1:80'), '203.0.113.13');
+});
+
 test('closed TCP connections do not count, and cannot pile up', async (t) => {
   const { lab, network } = world;
   const [client, server] = [

@@ -49,6 +49,8 @@ export const fixedAddressRules = (
           chain('brief_entries', [
             'type filter hook forward priority 5',
             `${translated} meta l4proto tcp ct state new ct timeout set "brief"`,
+            // These are mostly replies, so they count as connections to the port that sends them.
+            `${translated} ct state new meta mark set meta mark >> 16`,
           ]),
         ]
       : [],
