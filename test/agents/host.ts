@@ -214,6 +214,7 @@ export const makeHost = async (settings: HostSettings, ended = (_host, _how: str
     /** Writes its own file system back, and no other. */
     syncDisk: () => run('sync', ['--file-system', home]),
     halt: () => command(current, 'halt'),
+    zone,
     diskProcessIds: () => diskProcessIds(dataDir),
     signalDiskProcesses(signal: NodeJS.Signals): void {
       for (const pid of host.diskProcessIds()) signalProcess(pid, signal);

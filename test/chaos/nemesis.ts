@@ -51,13 +51,14 @@ const grayKinds = [...diskFaults, ...linkFaults];
 const restartingKinds = [
   'kill',
   'power cut',
+  'loss of a zone',
   'power cut during a compaction',
   'failing disk',
   'flipped bits',
 ];
 /** No second fault runs beside these. */
 const isExclusive = (kind: string): boolean =>
-  kind === 'replace' || grayKinds.includes(kind) || /\ball\b/.test(kind);
+  kind === 'replace' || grayKinds.includes(kind) || /\b(all|zone)\b/.test(kind);
 
 export const startNemesis = (world: NemesisWorld, settings: NemesisSettings): Nemesis => {
   const { town, network, history, chance } = world;

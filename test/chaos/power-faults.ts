@@ -39,6 +39,13 @@ export const powerFaults = ({ town, api, progress }: NemesisWorld, hold: (draw: 
       await hold(draw);
       host.launch();
     },
+    /** The other zones must carry every workload by themselves. */
+    async 'loss of a zone'({ zone }: AgentHost) {
+      const lost = town.hosts.filter((host) => host.zone === zone);
+      await town.cutPower(lost);
+      await progress();
+      for (const host of lost) host.launch();
+    },
     'power cut of all': () => cycle(town.hosts),
     /** The others must have all that was acknowledged, also of a guest that ran on the missing host. */
     async 'power cut of all, one returns late'(host: AgentHost) {

@@ -25,6 +25,7 @@ try {
   await using cleanup = new AsyncDisposableStack();
   const rig = await openRig(cleanup, directory, {
     hosts: 5,
+    zones: ['a', 'b', 'b', 'c', 'c'],
     seed: options.seed,
     fileSystems: ['ext4', 'xfs'],
     hasClocks: true,

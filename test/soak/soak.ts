@@ -19,6 +19,7 @@ import { startSampler } from './sampler.ts';
 const faultsOfOne = [
   'kill',
   'power cut',
+  'loss of a zone',
   'pause',
   'cut off',
   'cut in two',
@@ -42,7 +43,8 @@ const lastSamplesMax = 8;
 /** The chunks of uploads and deletions that a fault cut short wait for the orphan scan. */
 const orphansMs = 2 * claimAgeMs + 5 * minuteMs;
 
-const freeSpace = (rig: Rig) => rig.check('freeing space', () => rig.api.call('POST', '/cluster/v1/repair'));
+export const freeSpace = (rig: Rig) =>
+  rig.check('freeing space', () => rig.api.call('POST', '/cluster/v1/repair'));
 
 const deleteEverything = async ({ api }: Rig): Promise<void> => {
   const neutron = '/network/v2.0';
@@ -64,6 +66,20 @@ const addCounts = (totals: Map<string, number>, counts: ReadonlyMap<string, numb
   for (const [name, count] of counts) totals.set(name, (totals.get(name) ?? 0) + count);
 };
 
+/** For rounds of `faultsMs`. `changeMs` is the pause between two changes through the API. */
+export const openWorkloads = async (rig: Rig, faultsMs: number, changeMs: number) => {
+  const networks = await createNetworks(rig);
+  const guests = await openGuests(rig, { count: 2, recordMs: 2_000, networkId: networks.networkId });
+  return [
+    guests,
+    await openBalancer(rig, guests, networks),
+    await openResources(rig, changeMs, networks.networkId),
+    openRestorePoints(rig, guests, faultsMs / 8),
+    await openBackups(rig, guests, faultsMs / 5),
+    openKeyRotations(rig, faultsMs / 2),
+  ];
+};
+
 export const runSoak = async (rig: Rig, result: Result, save: () => void): Promise<void> => {
   const { history, signal, say } = rig;
   const totalMs = result.options.hours * hourMs;
@@ -71,16 +87,7 @@ export const runSoak = async (rig: Rig, result: Result, save: () => void): Promi
   await using sampler = startSampler(rig, result, save);
   await sampler.take('empty');
 
-  const networks = await createNetworks(rig);
-  const guests = await openGuests(rig, { count: 2, recordMs: 2_000, networkId: networks.networkId });
-  const workloads = [
-    guests,
-    await openBalancer(rig, guests, networks),
-    await openResources(rig, 3_000, networks.networkId),
-    openRestorePoints(rig, guests, faultsMs / 8),
-    await openBackups(rig, guests, faultsMs / 5),
-    openKeyRotations(rig, faultsMs / 2),
-  ];
+  const workloads = await openWorkloads(rig, faultsMs, 3_000);
 
   while (result.rounds.length < roundsMin || history.nowMs() + minuteMs < totalMs) {
     const [number, fromMs] = [result.rounds.length + 1, history.nowMs()];
