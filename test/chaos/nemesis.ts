@@ -24,6 +24,8 @@ export interface NemesisSettings {
   readonly plan: Plan;
   /** For `mixed`, `power` and `gray`, in place of their own lists. */
   readonly faults?: readonly string[];
+  /** `mixed` ends after so many faults, and the work goes on. */
+  readonly faultsMax?: number;
   /** It is not picked for a kill or a power cut. */
   readonly spared?: AgentHost;
   readonly replaceEveryMs?: number;
@@ -187,7 +189,7 @@ export const startNemesis = (world: NemesisWorld, settings: NemesisSettings): Ne
   const mixed = async (): Promise<void> => {
     const draw = chance.fork();
     let queue: string[] = [];
-    while (!stopping.signal.aborted) {
+    for (let left = settings.faultsMax ?? Infinity; left > 0 && !stopping.signal.aborted; left--) {
       await rest(draw.between(...settings.restMs));
       if (queue.length === 0) queue = kinds(draw);
       const kind = queue.pop();

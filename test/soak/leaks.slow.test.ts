@@ -56,7 +56,14 @@ skipIf(test.serial, missing)('an agent that is never restarted stops growing', a
       seconds: faultsMs / 1_000,
       least: { put: 300 },
       work: { workers: 6, pauseMs: 0, bytesMax: 150 * MiB, policy: 'ec-2-1', prefix: `n${held.length}-` },
-      nemesis: { plan: 'mixed', faults, spared, holdMs: [200, 2_000], restMs: [4_000, 8_000] },
+      nemesis: {
+        plan: 'mixed',
+        faults,
+        faultsMax: faults.length,
+        spared,
+        holdMs: [200, 2_000],
+        restMs: [4_000, 8_000],
+      },
     });
     await round.clear();
     await freeSpace(rig);
