@@ -118,9 +118,15 @@ if [ -n "$token_file" ]; then
 fi
 [ -n "$init$token" ] || [ $# = 0 ] || fail "$1 needs --init, --token or --token-file" 2
 
+apt_get() { DEBIAN_FRONTEND=noninteractive apt-get -qq -o DPkg::Lock::Timeout=300 "$@"; }
+apt_install() {
+  set -- install --no-install-recommends "$@"
+  apt_get "$@" || { apt_get update && apt_get "$@"; }
+}
+
 # Builds this checkout into $work/new, downloading its dependencies unless they are installed already.
 build_checkout() {
-  command -v npm >/dev/null || fail 'npm is missing. Install it (apt-get install npm), or use --deb.'
+  command -v npm >/dev/null || fail 'npm is missing. Install Node 26 with npm, or use --deb.'
   source=$here
   if [ ! -x "$here/$node" ] || ! (cd "$here" && npm ls --omit=dev >/dev/null 2>&1); then
     source=$work/source
@@ -143,6 +149,10 @@ install_files() {
   trap 'rm -rf "$work"' EXIT
   trap 'exit 1' HUP INT TERM
   if [ -d "$here/agent" ]; then build_checkout; else cp -R "$here" "$work/new"; fi
+  # Node installs the other packages, but does not start without this one.
+  if ldd "$work/new/$node" 2>/dev/null | grep -q 'libatomic.*not found'; then
+    apt_install libatomic1 || fail 'cannot install libatomic1, which Node needs. Install it as root.'
+  fi
   "$work/new/dist/cli/packaging/shoal" --help >/dev/null
   # Otherwise a power cut could leave empty files in place of the old installation.
   find "$work/new" ! -type l -exec sync {} +
@@ -212,10 +222,8 @@ create_cluster() {
 
 if [ -n "$deb" ]; then
   [ "$(dpkg-deb --field "$deb" Package 2>/dev/null)" = shoal ] || fail "$deb is not a Debian package of shoal" 2
-  export DEBIAN_FRONTEND=noninteractive SHOAL_INSTALLER=1
-  apt='apt-get -qq -o DPkg::Lock::Timeout=300'
-  install_deb() { $apt install --reinstall --no-install-recommends "$deb"; }
-  install_deb || { $apt update && install_deb; } || fail "cannot install $deb"
+  export SHOAL_INSTALLER=1
+  apt_install --reinstall "$deb" || fail "cannot install $deb"
   bin=/usr/bin
 else
   [ -f "$here/cli/bin.js" ] || fail "$here does not contain shoal. Run this script in a checkout, or use --deb." 2

@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// Entry point of the `shoal` command. shoal needs Node 24; an older Node hands over to the one in the package.
+// Entry point of the `shoal` command. shoal needs Node 26; an older Node hands over to the one in the package.
 import { spawn, spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import module, { createRequire } from 'node:module';
@@ -21,7 +21,7 @@ const runHere = async () => {
 const runInOwnNode = () => {
   const node = join(dirname(createRequire(import.meta.url).resolve('node/package.json')), 'bin', 'node');
   if (!existsSync(node)) {
-    console.error('shoal: Node 24 is missing. Install it, or reinstall shoal with install scripts allowed.');
+    console.error('shoal: Node 26 is missing. Install it, or reinstall shoal with install scripts allowed.');
     process.exit(1);
   }
   // An old Node cannot exec. With setpriv, the child at least ends when this process is killed.
@@ -34,5 +34,5 @@ const runInOwnNode = () => {
   child.on('exit', (code) => process.exit(code ?? 1));
 };
 
-if (Number.parseInt(process.versions.node, 10) >= 24) await runHere();
+if (Number.parseInt(process.versions.node, 10) >= 26) await runHere();
 else runInOwnNode();

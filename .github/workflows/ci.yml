@@ -13,7 +13,7 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 60
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       # The tests create network namespaces, bridges and mounts. They also need a first process that reaps orphans.
       options: --privileged --init
     steps:

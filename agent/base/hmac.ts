@@ -1,5 +1,5 @@
 /**
- * HMAC-SHA-256 (RFC 2104) of short texts. `createHmac` makes two objects for a key each time, 20 µs with node 24; a
+ * HMAC-SHA-256 (RFC 2104) of short texts. `createHmac` makes two objects for a key each time, about 20 µs; a
  * signature takes five keys, and a small GET may take 100 µs in all.
  */
 import { hash } from 'node:crypto';

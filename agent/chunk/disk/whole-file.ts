@@ -58,11 +58,8 @@ export const syncNames = (folder: string): Promise<void> => withFile(folder, O_R
 
 /** Undefined: there is no such file. */
 export const fileSize = (path: string): Promise<number | undefined> =>
-  // Early releases of Node 24 ignore the option. Making the error costs more than the call.
-  statAsync(path, { throwIfNoEntry: false } as StatOptions).then(
-    (found) => found && Number(found.size),
-    (thrown: unknown) => (fileCode(thrown) === 'ENOENT' ? undefined : Promise.reject(thrown)),
-  );
+  // Making an error costs more than the call.
+  statAsync(path, { throwIfNoEntry: false } as StatOptions).then((found) => found && Number(found.size));
 
 /** `blocks`: from memory to disk without a copy in the page cache, all of them; what is beyond the bytes is cut off again. */
 const write = (path: string, bytes: Uint8Array, blocks?: Uint8Array): Promise<void> => {

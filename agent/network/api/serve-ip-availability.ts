@@ -16,8 +16,7 @@ const parallelReads = 32;
 const sum = (counts: readonly bigint[]): bigint => counts.reduce((a, b) => a + b, 0n);
 
 /** Written with all its digits: an IPv6 subnet has more addresses than a double can count. */
-const exact = (count: bigint): number =>
-  (JSON as JSON & { rawJSON(text: string): number }).rawJSON(String(count));
+const exact = (count: bigint): number => JSON.rawJSON(String(count)) as unknown as number;
 
 /** As in Neutron, a subnet without allocation pools counts its whole range. */
 const sizeOf = ({ cidr, allocationPools }: SubnetRecord): bigint => {
