@@ -18,8 +18,7 @@ export type Frame = DataFrame | { readonly message: string };
 
 /** Any answer may have these messages. `waiting` only keeps the connection open, and `error` ends it. */
 export type StreamMessage =
-  | { readonly waiting: true }
-  | { readonly error: { readonly code: ErrorCode; readonly message: string } };
+  { readonly waiting: true } | { readonly error: { readonly code: ErrorCode; readonly message: string } };
 
 export const frameBytesMax = 4 * MiB;
 const headBytes = 12;

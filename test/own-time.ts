@@ -23,7 +23,7 @@ export const ownTime = (...apiUrls: readonly string[]): OwnTime => {
       .then((answer) => answer.arrayBuffer())
       .catch(() => {});
   const live = async (): Promise<void> => {
-    for (let sinceMs = performance.now(); !isOver; ) {
+    for (let sinceMs = performance.now(); !isOver;) {
       await Promise.all([sleep(tickMs), ...apiUrls.map(ask)]);
       const nowMs = performance.now();
       livedMs += Math.min(nowMs - sinceMs, 2 * tickMs);

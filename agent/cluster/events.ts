@@ -42,7 +42,7 @@ const readBackwards = async (
   let page = await journal.read({ limit, ...(before && { before }) });
   const { next } = page;
   let records = page.records.filter(isWanted);
-  for (let scanned = limit; page.previous && records.length < limit && scanned < eventsScannedMax; ) {
+  for (let scanned = limit; page.previous && records.length < limit && scanned < eventsScannedMax;) {
     page = await journal.read({ limit: limit - records.length, before: page.previous });
     // Each read has a cost of its own, however few events it returns.
     scanned += Math.max(page.records.length, eventsDefault);
@@ -70,7 +70,7 @@ export const listEvents = async ({ journal, runtime }: EventsOf, { query, signal
   });
   if (!after) return answer(await readBackwards(journal, limit, isWanted, before));
   const end = runtime.clock.monotonicMs() + waitMs;
-  for (let cursor = after; ; ) {
+  for (let cursor = after; ;) {
     const page = await journal.read({ limit, after: cursor });
     if (page.records.some(isWanted) || runtime.clock.monotonicMs() >= end) return answer(page);
     cursor = page.next;

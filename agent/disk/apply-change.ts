@@ -18,7 +18,7 @@ const clear = async (
   first: number,
   end: number,
 ): Promise<void> => {
-  for (let block = first; block < end; ) {
+  for (let block = first; block < end;) {
     const runs = await store.findData(root, block, end);
     const [from, last] = [runs[0], runs.at(-1)];
     if (!from || !last) return;
@@ -36,7 +36,7 @@ export const applyChange = async (
   const first = change.offset / blockBytes;
   const end = first + lengthOf(change) / blockBytes;
   if (!('bytes' in change)) return clear(store, root, editor, first, end);
-  for (let block = first; block < end; ) {
+  for (let block = first; block < end;) {
     const count = Math.min(stepBlocks, end - block);
     const wanted = blocksOf(change.bytes, block - first, count);
     const present = Buffer.allocUnsafe(count * blockBytes);

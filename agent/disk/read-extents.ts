@@ -15,7 +15,7 @@ async function* stepsOf(
   let [room, block] = [stepBlocks, 0];
   for (let runs = await findFrom(block); runs.length > 0; runs = await findFrom(block))
     for (const run of runs)
-      for (block = run.block; block < endOfRun(run); ) {
+      for (block = run.block; block < endOfRun(run);) {
         const count = Math.min(room, extentBlocks, endOfRun(run) - block);
         step.push({ block, count });
         block += count;

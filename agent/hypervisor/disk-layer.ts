@@ -104,7 +104,7 @@ async function* rangeOf(
   from: number,
   { offset, length }: Omit<Run, 'content'>,
 ): AsyncGenerator<Change> {
-  for (let done = 0; done < length; ) {
+  for (let done = 0; done < length;) {
     const found = await image.nextData(from + done, from + length);
     const start = Math.floor((found.start - from) / blockBytes) * blockBytes;
     const end = Math.min(start + pieceBytes, wholeBlocks(found.end - from));

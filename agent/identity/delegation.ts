@@ -24,7 +24,7 @@ export const lineOf = async (
   id: string,
 ): Promise<readonly TrustRow[] | undefined> => {
   const line: TrustRow[] = [];
-  for (let next: string | undefined = id; next !== undefined; ) {
+  for (let next: string | undefined = id; next !== undefined;) {
     const row: TrustRow | undefined = await trust(next);
     if (!row) return undefined;
     line.push(row);

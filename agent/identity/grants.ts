@@ -22,8 +22,7 @@ import { walkRows } from '../table/rows/walk-rows.ts';
 import { holdingsMax, listRowsMax, pageRowsMax, readsMax, renewalSlackMs } from './limits.ts';
 
 export type Target =
-  | { readonly kind: 'project' | 'domain'; readonly id: string }
-  | { readonly kind: 'system' };
+  { readonly kind: 'project' | 'domain'; readonly id: string } | { readonly kind: 'system' };
 
 export interface Actor {
   readonly kind: 'user' | 'group';

@@ -135,7 +135,7 @@ export const openOauth = ({
     consumers,
     async deleteConsumer(id) {
       await consumers.delete(id);
-      for (let more = true; more; ) {
+      for (let more = true; more;) {
         const page = await given.range(id, { limit: pageRowsMax });
         await mapLimit(page.entries, readsMax, async ({ sortKey }) => {
           await drop(sortKey);

@@ -51,7 +51,7 @@ export const openRevocations = ({
       const last = hourOf(nowMs - expiredWindowMs) - 1;
       for (let hour = last - sweptHours; hour < last; hour += 1)
         for (let part = 0; part < partsPerHour; part += 1)
-          for (let more = true; more; ) {
+          for (let more = true; more;) {
             const page = await rows.range(partKey(hour, part), { limit: pageRowsMax });
             for (const { sortKey } of page.entries) await rows.delete(partKey(hour, part), sortKey);
             noteDeleted({ onDeleted }, 'revocation.expire', 'cluster', page.entries.length);

@@ -42,7 +42,7 @@ async function* objectRows(
 ): AsyncGenerator<BucketRow, void> {
   const objects = table === 'object' ? records.objects : records.versions;
   for await (const { sortKey, row: first } of walkRows(objects, id, { limit: pageRows }))
-    for (let row: ObjectRow | undefined = first; row; ) {
+    for (let row: ObjectRow | undefined = first; row;) {
       const rows = await withParts(records, { table, partitionKey: id, sortKey, row });
       if (rows) {
         yield* rows;

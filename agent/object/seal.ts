@@ -53,8 +53,7 @@ export interface ManagedWish {
 }
 
 export type SealWish =
-  | ManagedWish
-  | { readonly kind: 'customer'; readonly key: Uint8Array; readonly keyMd5: string };
+  ManagedWish | { readonly kind: 'customer'; readonly key: Uint8Array; readonly keyMd5: string };
 
 const derive = (key: Uint8Array, text: string): Buffer => createHmac('sha256', key).update(text).digest();
 

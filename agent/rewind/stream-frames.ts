@@ -47,7 +47,7 @@ export async function* streamFrames(
   showsPaths: (error: ShoalError) => boolean = () => false,
 ): AsyncGenerator<Uint8Array> {
   try {
-    for (let next = frames.next(); ; ) {
+    for (let next = frames.next(); ;) {
       const beat = Promise.withResolvers<undefined>();
       const cancel = timers.after(exportBeatMs, () => beat.resolve(undefined));
       const step = await Promise.race([next, beat.promise]).finally(cancel);

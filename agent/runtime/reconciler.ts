@@ -44,7 +44,7 @@ export const startReconciler = (
 
   const work = (async () => {
     if (firstAfterMs !== undefined) await nap.rest(firstAfterMs);
-    for (let failures = 0, runsWithoutRest = 0; !signal.aborted; ) {
+    for (let failures = 0, runsWithoutRest = 0; !signal.aborted;) {
       poked = false;
       let waitMs = periodMs;
       try {

@@ -91,7 +91,7 @@ export const usedPages = (file: FileHandle, pageBytes: number, signal: AbortSign
         larger.set(isUsed);
         isUsed = larger;
       }
-      for (let level = roots; level.length > 0; ) {
+      for (let level = roots; level.length > 0;) {
         const unknown = level.filter((number) => !isUsed[number]);
         level = (await mapLimit(unknown, readsInFlightMax, visit)).flat();
       }

@@ -141,7 +141,7 @@ export const openLog = (directory: string, tree: KeyValueReader, applied: number
       const { bytes, at } = segment.lay(changes);
       isAppending = true;
       try {
-        for (let done = 0; done < bytes.length; ) {
+        for (let done = 0; done < bytes.length;) {
           const left = bytes.length - done;
           done += (await writeAt(files[file] as number, bytes, done, left, at + done)).bytesWritten;
         }

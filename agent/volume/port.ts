@@ -74,9 +74,7 @@ export interface ServerAttachment extends Reservation {
 }
 
 export type VolumeSource =
-  | { readonly kind: 'blank' }
-  | { readonly kind: 'image' | 'snapshot'; readonly id: string }
-  | SavedSource;
+  { readonly kind: 'blank' } | { readonly kind: 'image' | 'snapshot'; readonly id: string } | SavedSource;
 
 /** Whoever names it has checked that the project may read `disk`. */
 export interface SavedSource {

@@ -100,7 +100,7 @@ const start = async (
   connect: () => Operator,
   target: string | undefined,
 ): Promise<{ readonly operator: Operator; readonly runs: readonly Started[] }> => {
-  for (const retry = retries({ retrySeconds: startRetrySeconds }); ; ) {
+  for (const retry = retries({ retrySeconds: startRetrySeconds }); ;) {
     const operator = connect();
     try {
       return {

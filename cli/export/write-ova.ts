@@ -45,7 +45,7 @@ export const writeOva = async (
   vmdkOf: (disk: number) => AsyncIterable<Uint8Array>,
 ): Promise<number> => {
   const writeAt = async (offset: number, bytes: Uint8Array): Promise<void> => {
-    for (let done = 0; done < bytes.length; )
+    for (let done = 0; done < bytes.length;)
       done += (await handle.write(bytes, done, bytes.length - done, offset + done)).bytesWritten;
   };
   const stem = content.name

@@ -23,7 +23,7 @@ export const codecs: Codecs = {
   async *unpack(file, method, onRead) {
     const isZstd = method === 'zstd';
     // Node's zstd stream ends with a frame, and pzstd writes many.
-    for (let start = 0; start < file.sizeBytes; ) {
+    for (let start = 0; start < file.sizeBytes;) {
       const decoder = (isZstd ? createZstdDecompress : createGunzip)({ chunkSize: MiB });
       const rest = partOf(file, file.name, start, file.sizeBytes - start);
       yield* pipeline(

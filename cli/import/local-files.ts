@@ -35,7 +35,7 @@ const readerOf =
   (path: string, handle: FileHandle): InputFile['read'] =>
   async (offset, length) => {
     const bytes = Buffer.allocUnsafe(length);
-    for (let done = 0; done < length; ) {
+    for (let done = 0; done < length;) {
       const { bytesRead } = await handle
         .read(bytes, done, length - done, offset + done)
         .catch((cause: unknown) => {

@@ -15,7 +15,7 @@ const textBytesMax = MiB;
 
 /** Throws UNREACHABLE, NOT_FOUND, FORBIDDEN, BAD_REQUEST, TOO_LARGE. */
 export const downloadText = async (url: URL): Promise<string> => {
-  for (const retry = retries({ retrySeconds }); ; )
+  for (const retry = retries({ retrySeconds }); ;)
     try {
       let text = '';
       for await (const piece of (await get(url)).body) {
@@ -94,7 +94,7 @@ export const downloadTo = async (
     if (doneBytes < (totalBytes ?? 0)) throw downloadError('UNREACHABLE', url, 'the download ended early');
   };
 
-  for (let isDone = false; !isDone; )
+  for (let isDone = false; !isDone;)
     try {
       await attempt();
       isDone = true;

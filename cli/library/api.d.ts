@@ -7,17 +7,7 @@
  */
 
 export type DiskFormat =
-  | 'raw'
-  | 'qcow2'
-  | 'vmdk'
-  | 'vhd'
-  | 'vhdx'
-  | 'vdi'
-  | 'iso'
-  | 'ploop'
-  | 'ami'
-  | 'aki'
-  | 'ari';
+  'raw' | 'qcow2' | 'vmdk' | 'vhd' | 'vhdx' | 'vdi' | 'iso' | 'ploop' | 'ami' | 'aki' | 'ari';
 export type ContainerFormat = 'bare' | 'compressed' | 'ova' | 'ovf' | 'docker' | 'ami' | 'aki' | 'ari';
 export type Visibility = 'private' | 'shared' | 'community' | 'public';
 export type ImageStatus = 'queued' | 'saving' | 'uploading' | 'importing' | 'active' | 'deactivated';

@@ -21,7 +21,7 @@ export async function* readImage(
     throw new ShoalError('CONFLICT', `Image ${id} has no data: its status is ${image.status}`);
   const { signal, onProgress } = options;
   const retry = retries(options);
-  for (let bytes = start; bytes < totalBytes; )
+  for (let bytes = start; bytes < totalBytes;)
     try {
       const headers = bytes > 0 ? { range: `bytes=${bytes}-` } : {};
       const { body } = await session.run((glance) =>

@@ -140,7 +140,7 @@ export const uploadFile = async (
 
   const retry = retries(options);
   let hasSent = false;
-  for (let isImporting = false; !isImporting; )
+  for (let isImporting = false; !isImporting;)
     try {
       const image = await session.image(id);
       if (image.status === 'importing' || image.size !== null) break;

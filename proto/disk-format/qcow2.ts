@@ -67,7 +67,7 @@ const firstZstdFrame = (bytes: Uint8Array): Uint8Array => {
   const isSingleSegment = (flags & 32) !== 0;
   const sizeFieldBytes = flags >> 6 === 0 ? Number(isSingleSegment) : 1 << (flags >> 6);
   let at = 5 + Number(!isSingleSegment) + ((1 << (flags & 3)) >> 1) + sizeFieldBytes;
-  for (let isLast = false; !isLast; ) {
+  for (let isLast = false; !isLast;) {
     const head = view.getUint16(at, true) | (view.getUint8(at + 2) << 16);
     const isRunOfOneByte = (head & 6) === 2;
     isLast = (head & 1) === 1;
@@ -121,7 +121,7 @@ export const readQcow2 = async (parts: Qcow2Parts, file: ImageBytes): Promise<Qc
     to: number,
     matches: (word: bigint) => boolean,
   ): Promise<number> => {
-    for (let index = from; index < to; ) {
+    for (let index = from; index < to;) {
       const offset = table.offset + index * table.entryBytes;
       const page = dataView(await pageAt(offset - (offset % pageBytes)));
       for (let at = offset % pageBytes; at < pageBytes && index < to; at += table.entryBytes, index++)
@@ -184,7 +184,7 @@ export const readQcow2 = async (parts: Qcow2Parts, file: ImageBytes): Promise<Qc
     async storedRuns(offset, length) {
       const runs: StoredRun[] = [];
       const inside = Math.min(length, sizeBytes - offset);
-      for (let at = 0; at < inside; ) {
+      for (let at = 0; at < inside;) {
         const end = Math.min(inside, at + unitBytes - ((offset + at) % unitBytes));
         const [from, last] = [await locate(offset + at), runs.at(-1)];
         if (typeof from === 'bigint') return undefined;
@@ -197,7 +197,7 @@ export const readQcow2 = async (parts: Qcow2Parts, file: ImageBytes): Promise<Qc
     async read(offset, into) {
       const length = Math.max(0, Math.min(into.length, sizeBytes - offset));
       into.fill(0, length);
-      for (let at = 0; at < length; ) {
+      for (let at = 0; at < length;) {
         const end = Math.min(length, at + unitBytes - ((offset + at) % unitBytes));
         await readUnit(offset + at, into.subarray(at, end));
         at = end;

@@ -140,7 +140,7 @@ async function* readPieces(
       if (byte & bit) throw wrong('lists a cluster again');
       state.seen[cluster >>> 3] = byte | bit;
       state.missing--;
-      for (let block = 0; mask >> block !== 0; ) {
+      for (let block = 0; mask >> block !== 0;) {
         const first = block;
         while ((mask >> block) & 1) block++;
         const [offset, length] = [

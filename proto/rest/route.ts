@@ -8,14 +8,7 @@ export type Method = 'GET' | 'HEAD' | 'PUT' | 'POST' | 'PATCH' | 'DELETE' | 'COP
 
 /** Which API a route belongs to: it decides the prefix and the shape of errors. */
 export type ApiName =
-  | 'identity'
-  | 'compute'
-  | 'image'
-  | 'network'
-  | 'volume'
-  | 'loadBalancer'
-  | 'object'
-  | 'cluster';
+  'identity' | 'compute' | 'image' | 'network' | 'volume' | 'loadBalancer' | 'object' | 'cluster';
 
 /** Path of each API below a host's address. */
 export const apiPrefix: Readonly<Record<ApiName, string>> = {

@@ -130,7 +130,7 @@ const open = async (own: string): Promise<() => Promise<void>> => {
 process.once('disconnect', () => process.exit(0));
 /** Resolves when this process, which is a thousand hosts, answers in time. */
 const calm = async (): Promise<void> => {
-  for (let lateMs = Number.POSITIVE_INFINITY; lateMs > lateMsMax; ) {
+  for (let lateMs = Number.POSITIVE_INFINITY; lateMs > lateMsMax;) {
     const startMs = performance.now();
     await sleep(calmMs);
     lateMs = performance.now() - startMs - calmMs;

@@ -12,7 +12,7 @@ let readUpTo = {};
 
 /** Reads on in its journal until it has seen so many. */
 const readUntil = async (action: string, events: number): Promise<void> => {
-  for (let seen = 0; seen < events; ) {
+  for (let seen = 0; seen < events;) {
     const page = await host.journal.read({ after: readUpTo, limit: 1_000 });
     seen += page.records.filter((record) => record.action === action).length;
     readUpTo = page.next;

@@ -46,7 +46,7 @@ export const openLoad = async ({ hosts, first, user }: LanCluster): Promise<Load
 
   const eventTargets = async (): Promise<Set<string>> => {
     const [host, targets] = [anyHost(), new Set<string>()];
-    for (let query = ''; ; ) {
+    for (let query = ''; ;) {
       const { status, body } = await user.call(host, 'GET', `/cluster/v1/events?limit=1000${query}`);
       if (status !== 200) return targets;
       const { events, previous } = JSON.parse(String(body));

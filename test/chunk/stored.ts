@@ -43,7 +43,7 @@ export const damageAt = (place: Place, offset = place.length >> 1): void => {
 export const recordsIn = (directory: string, shelf = 'chunk'): (Place & { readonly name: string })[] =>
   globSync(`${directory}/v2/${shelf}/*`).flatMap((path) => {
     const records = [];
-    for (let at = 0; at < (statSync(path, { throwIfNoEntry: false })?.size ?? 0); ) {
+    for (let at = 0; at < (statSync(path, { throwIfNoEntry: false })?.size ?? 0);) {
       const batch = decodeBatch(basename(path), at, bytesAt({ path, at, length: headerBytesMax }));
       records.push(...(batch?.records ?? []).map((record) => ({ ...record, path })));
       at = batch?.end ?? at + blockBytes;

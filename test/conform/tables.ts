@@ -152,7 +152,7 @@ export const conformTables = (test: TestFn, name: string, open: OpenHosts): void
     );
     for (const reverse of [false, true]) {
       const seen: string[] = [];
-      for (let more = true; more; ) {
+      for (let more = true; more;) {
         const last = seen.at(-1);
         const page = await pick(hosts, seen.length).range('p', {
           limit: 17,

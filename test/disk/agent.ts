@@ -56,7 +56,7 @@ const calls = {
   /** In slices, between which the agent still answers its peers. */
   async keepBusy(forMs) {
     for (const endMs = performance.now() + forMs; performance.now() < endMs; await new Promise(setImmediate))
-      for (const sliceEndMs = performance.now() + 100; performance.now() < sliceEndMs; );
+      for (const sliceEndMs = performance.now() + 100; performance.now() < sliceEndMs;);
   },
   isSettled(size) {
     const { settled, members } = ring.describe();

@@ -19,7 +19,7 @@ const request = (command, length = 0) => {
   return bytes;
 };
 const work = (ms) => {
-  for (const endMs = performance.now() + ms; performance.now() < endMs; );
+  for (const endMs = performance.now() + ms; performance.now() < endMs;);
 };
 
 const attach = async (t, path, device) => {

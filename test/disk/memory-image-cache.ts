@@ -9,7 +9,7 @@ export const memoryImageCache = (seed = 0) => {
   return {
     blocks,
     async read(key, offset, into) {
-      for (let at = 0; at < into.length; ) {
+      for (let at = 0; at < into.length;) {
         const skip = (offset + at) % blockBytes;
         const block = blocks.get(`${key} ${offset + at - skip}`);
         if (!block) return false;

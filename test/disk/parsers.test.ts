@@ -99,7 +99,7 @@ const converse = async (random, input) => {
     info() {},
     error: (_message, { error }) => bugs.push(error),
   });
-  for (let at = 0; at < input.length; ) {
+  for (let at = 0; at < input.length;) {
     const end = at + 1 + random.int(random.pick([4, 500]));
     socket.push(input.subarray(at, end));
     at = end;

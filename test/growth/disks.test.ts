@@ -122,7 +122,7 @@ const deviceCalls = {
   write: (device, sizeBytes) => device.write(sizeBytes / 2 + 4096, blockOf(4)),
   flush: (device) => device.flush(),
   async allocation(device, sizeBytes) {
-    for (let at = 0; at < sizeBytes; ) at += (await device.allocation(at, sizeBytes - at, 1))[0].length;
+    for (let at = 0; at < sizeBytes;) at += (await device.allocation(at, sizeBytes - at, 1))[0].length;
   },
   zero: (device, sizeBytes) => device.zero(0, sizeBytes / 2),
   trim: (device, sizeBytes) => device.trim(sizeBytes / 2, sizeBytes / 2),

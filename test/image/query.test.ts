@@ -121,7 +121,7 @@ test('list: pages by marker give every image once, with links to the next', asyn
   const { create, list } = await serveImages(t);
   for (let at = 0; at < 7; at++) await create({ name: `n${at}` });
   const seen: string[] = [];
-  for (let query: string | undefined = '?limit=3&sort=name:asc'; query !== undefined; ) {
+  for (let query: string | undefined = '?limit=3&sort=name:asc'; query !== undefined;) {
     const page = await list(query);
     t.true(page.first.startsWith('/v2/images?limit=3'));
     seen.push(...page.images.map((image) => String(image.name)));

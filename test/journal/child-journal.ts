@@ -25,7 +25,7 @@ const journal = await openJournal(
 );
 journal.append({ requestId: null, actor: null, action: 'test', target: `${process.pid}`, outcome: 'done' });
 await journal.flush();
-for (let after = {}; ; ) {
+for (let after = {}; ;) {
   const page = await journal.read({ limit: 100, after });
   for (const { target } of page.records) console.log(target);
   after = page.next;

@@ -17,7 +17,7 @@ const journal = await openJournal(
   },
   { directory, clusterId: parseClusterId(clusterId) },
 );
-for (let count = 0; ; ) {
+for (let count = 0; ;) {
   for (let n = 0; n < 50; n++)
     journal.append({
       requestId: null,

@@ -68,7 +68,7 @@ test('a container that is split: any host lists it in pages, by prefix, by folde
       lines(names.filter((n) => n > 'a/042' && n < 'c/011')),
     );
     const paged: string[] = [];
-    for (let marker = ''; ; ) {
+    for (let marker = ''; ;) {
       const page = (await text(`?limit=7&marker=${marker}`)).split('\n').slice(0, -1);
       if (page.length === 0) break;
       paged.push(...page);

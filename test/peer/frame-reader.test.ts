@@ -29,7 +29,7 @@ test('frames: however the bytes are cut, the same frames come out', (t) => {
     const bytes = framed(...frames);
     const reader = frameReader(1_000);
     const out: Uint8Array[] = [];
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const end = Math.min(bytes.length, at + 1 + Math.floor(next() * 50));
       out.push(...reader.push(bytes.subarray(at, end)));
       at = end;

@@ -174,7 +174,7 @@ export async function* runBatch(
   files: readonly string[],
   options: BatchOptions = {},
 ): AsyncGenerator<FileResult> {
-  for (let done = 0; done < files.length && !options.signal?.aborted; )
+  for (let done = 0; done < files.length && !options.signal?.aborted;)
     for await (const result of runWorker(sharingNamespace(files.slice(done)), options)) {
       done = options.failFast && hasFailed(result) ? files.length : done + 1;
       yield result;

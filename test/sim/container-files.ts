@@ -18,7 +18,7 @@ export const readBlocks = (
   into: Uint8Array,
 ): Uint8Array => {
   into.fill(0);
-  for (let done = 0; done < into.length; ) {
+  for (let done = 0; done < into.length;) {
     const start = (at + done) % blockBytes;
     const block = read(blockFile(path, at + done));
     if (block) into.set(block.subarray(start, start + into.length - done), done);

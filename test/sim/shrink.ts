@@ -27,7 +27,7 @@ export const encodeDeeds = (skip: Deeds): string =>
     .flatMap((kind) => {
       const spans: string[] = [];
       const numbers = [...skip[kind]].sort((a, b) => a - b);
-      for (let at = 0; at < numbers.length; ) {
+      for (let at = 0; at < numbers.length;) {
         let end = at;
         while (numbers[end + 1] === (numbers[end] ?? 0) + 1) end++;
         spans.push(end > at ? `${numbers[at]}-${numbers[end]}` : `${numbers[at]}`);
@@ -81,11 +81,11 @@ export const shrink = async (
       (number) => !best.skip[kind].has(number),
     );
 
-  for (let isSmaller = true; isSmaller && runs < options.runsMax; ) {
+  for (let isSmaller = true; isSmaller && runs < options.runsMax;) {
     isSmaller = false;
     for (const kind of kinds)
       for (let size = left(kind).length; size >= 1; size = Math.floor(size / 2))
-        for (let at = 0; at < left(kind).length && runs < options.runsMax; ) {
+        for (let at = 0; at < left(kind).length && runs < options.runsMax;) {
           const bundle = left(kind).slice(at, at + size);
           if (await tries(kind, bundle)) isSmaller = true;
           else at += bundle.length;

@@ -133,7 +133,7 @@ test('rows: ranges agree with reads where the owners do not agree with each othe
   for (const reverse of [false, true])
     for (const rows of [c, a, b]) {
       const found: [string, number][] = [];
-      for (let more = true; more; ) {
+      for (let more = true; more;) {
         const last = found.at(-1)?.[0];
         const page = await rows.range('p', {
           limit: 7,
@@ -179,7 +179,7 @@ test('rows: pages are whole where every owner has missed something else', async 
       const stretch = turn * 2 + Number(reverse);
       const [low, high] = [bound(stretch - 1), bound(stretch)];
       const found: [string, number][] = [];
-      for (let more = true; more; ) {
+      for (let more = true; more;) {
         const after = found.at(-1)?.[0] ?? (reverse ? high : low);
         const page = await rows[turn]?.range('p', { limit, reverse, after, before: reverse ? low : high });
         found.push(...(page?.entries ?? []).map(({ sortKey, row }): [string, number] => [sortKey, row.size]));

@@ -65,7 +65,7 @@ export const decodeBlob = async (blob: Uint8Array): Promise<unknown[]> => {
     Promise.reject(malformed('it is not zstd', cause)),
   );
   const items: unknown[] = [];
-  for (let at = 0; at < joined.length; ) {
+  for (let at = 0; at < joined.length;) {
     const start = at + lengthBytes;
     at = start > joined.length ? start : start + joined.readUInt32BE(at);
     if (at > joined.length) throw malformed('it ends within an item');

@@ -45,7 +45,7 @@ export const openSentIndexes = (tables: Tables): ((targetId: string) => SentInde
       signal: AbortSignal,
     ) => {
       const walk = async (firstByte: string): Promise<void> => {
-        for (let after = '', more = true; more; ) {
+        for (let after = '', more = true; more;) {
           signal.throwIfAborted();
           const page = await rows.range(keyOf(firstByte)[0], { after, limit: pageRows });
           for (const { sortKey, row } of page.entries) await visit(sortKey, row);

@@ -22,8 +22,7 @@ import { type Entry, findEntry, type Source } from './source/source.ts';
 import { TargetError } from './source/target-error.ts';
 
 export type Selection =
-  | { readonly kind: 'cloud' }
-  | { readonly kind: RestoreKind; readonly subject: Subject };
+  { readonly kind: 'cloud' } | { readonly kind: RestoreKind; readonly subject: Subject };
 
 /** What a destination may see of the source: the selection's project, or the whole cloud. */
 export interface Selected {

@@ -191,7 +191,7 @@ export const advance = async (
     const free = width - jobIds.length;
     return free > 0 ? parts.units.keysAfter({ targetId, runId: id }, prefix, cursor, free) : [];
   };
-  for (let run = now; ; ) {
+  for (let run = now; ;) {
     run = await enqueue(tx, targetId, run, await nextKeys(run));
     if (run.jobIds.length > 0) return states.save(tx, { ...state, current: run });
     const phase = phases[phases.indexOf(run.phase) + 1];

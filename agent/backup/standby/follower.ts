@@ -167,7 +167,7 @@ export const openFollower = (parts: FollowerParts): Follower => {
   const makeRoom = async (claim: Claim, arriving: KeptBackup, signal: AbortSignal): Promise<void> => {
     let state = await claim.confirm();
     if (nowMs() - freedMs < spaceReturnsMs || (state.promotions > 0 && (await parts.hasBorrowers()))) return;
-    for (let freedCount = 0; freedCount === 0; ) {
+    for (let freedCount = 0; freedCount === 0;) {
       if (!state.isSweepDue) {
         const backups = withoutOldest(state);
         if (backups.length === state.backups.length || (await parts.isRestoring())) return;

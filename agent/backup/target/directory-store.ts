@@ -95,7 +95,7 @@ export const openDirectoryTarget = (root: string, idleMs: number): TargetStore =
     const opening = open(join(root, name));
     await using file = await (name === markerName ? unless('ENOENT', opening) : ifThere(opening));
     if (!file) return undefined;
-    for (let length = 0; ; ) {
+    for (let length = 0; ;) {
       const { bytesRead } = await file.read(into, length, into.length - length, length);
       if (bytesRead === 0) return into.subarray(0, length);
       length += bytesRead;

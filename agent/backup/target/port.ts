@@ -15,8 +15,7 @@ export interface Listed {
 
 /** hidden: a bucket with versions has only added a delete marker, and keeps the bytes. */
 export type Deletion =
-  | { readonly state: 'deleted' | 'hidden' }
-  | { readonly state: 'refused'; readonly reason: string };
+  { readonly state: 'deleted' | 'hidden' } | { readonly state: 'refused'; readonly reason: string };
 
 export interface TargetStore {
   /** The URL, for messages. */

@@ -146,7 +146,7 @@ export const openS3Target = (
     const hasVersions = page?.name === 'ListVersionsResult';
     const kind = { ...query, ...(hasVersions ? { versions: '' } : { 'list-type': '2' }) };
     if (!page || !hasVersions) page = await listPage(kind, signal);
-    for (let last = '{}'; ; ) {
+    for (let last = '{}'; ;) {
       const isTruncated = textOf(page, 'IsTruncated');
       // A gateway's own page may be XML too, and would pass for an empty folder.
       if (isTruncated !== 'true' && isTruncated !== 'false')

@@ -124,7 +124,7 @@ export const openChunkIndex = (store: KeyValue, timers: Pick<Timers, 'sleep'>): 
     range: { from: Uint8Array; to: Uint8Array },
     decode: (key: Uint8Array, value: Uint8Array) => T,
   ): AsyncGenerator<T[]> {
-    for (let { from } = range; ; ) {
+    for (let { from } = range; ;) {
       const page: T[] = [];
       for (const { key, value } of store.range({ from, to: range.to, limit: indexPageKeys })) {
         if (page.push(decode(key, value)) === indexPageKeys) from = concatBytes(key, Uint8Array.of(0));

@@ -26,7 +26,7 @@ export async function* batchesIn(files: ContainerFiles, container: string, from 
     return undefined;
   };
 
-  for (let at = from; at < size; ) {
+  for (let at = from; at < size;) {
     const header = await read(at, headerBytesMax);
     const batch: Batch | undefined = (header && decodeBatch(container, at, header)) ?? (await search(at));
     if (batch) yield batch;

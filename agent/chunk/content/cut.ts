@@ -87,7 +87,7 @@ export async function* cut(
         ended = true;
         break;
       }
-      for (let at = 0; at < next.value.length; ) {
+      for (let at = 0; at < next.value.length;) {
         if (!buffer || filled === buffer.length) {
           const wishBytes = cutBytes > 0 ? sizeBytes : Math.max(2 * filled, filled + next.value.length - at);
           const longer: Uint8Array | undefined = buffer

@@ -57,7 +57,7 @@ const streamOnThread = <Result>(hasher: Remote<Hasher<Result>>): HashStream<Resu
   };
   return {
     async update(bytes) {
-      for (let at = 0; at < bytes.length; ) {
+      for (let at = 0; at < bytes.length;) {
         batch ??= takeBatch();
         const part = bytes.subarray(at, at + hashBatchBytes - filled);
         at += part.length;

@@ -58,7 +58,7 @@ const aligned = (pieces: readonly Uint8Array[], memory: Uint8Array): Uint8Array[
 
 const writeAll = async (file: number, buffers: readonly Uint8Array[], from: number): Promise<void> => {
   let left = buffers.filter(({ length }) => length > 0);
-  for (let at = from; left.length > 0; ) {
+  for (let at = from; left.length > 0;) {
     let { bytesWritten } = await writeAt(file, left, at);
     at += bytesWritten;
     left = left.flatMap((buffer) => {

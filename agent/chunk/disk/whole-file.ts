@@ -70,7 +70,7 @@ const write = (path: string, bytes: Uint8Array, blocks?: Uint8Array): Promise<vo
     path,
     O_CREAT | O_EXCL | O_WRONLY | (blocks ? O_DIRECT : 0) | (isCut ? 0 : O_DSYNC),
     async (file) => {
-      for (let at = 0; at < whole.length; )
+      for (let at = 0; at < whole.length;)
         at += (await writeAsync(file, whole, at, whole.length - at, at)).bytesWritten;
       if (isCut) await ftruncateAsync(file, bytes.length);
       if (isCut || whole.length === 0) await fdatasyncAsync(file);

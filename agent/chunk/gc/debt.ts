@@ -146,7 +146,7 @@ export const debts = (
     async settle(signal) {
       // One look a user: an upload of terabytes owes a million references while it is under way.
       const left = new Map<string, number>();
-      for (let from: Uint8Array = new Uint8Array(); !signal.aborted; ) {
+      for (let from: Uint8Array = new Uint8Array(); !signal.aborted;) {
         const [first] = store.range({ from, limit: 1 });
         if (!first) break;
         const owed = owedCodec.decode(first.value);

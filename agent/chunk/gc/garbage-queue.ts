@@ -90,7 +90,7 @@ export const garbageQueue = (store: KeyValue): GarbageQueue => ({
   *pages(untilMs) {
     if (untilMs < 0) return;
     const to = timeKey(Math.floor(untilMs) + 1);
-    for (let from = timeKey(0); ; ) {
+    for (let from = timeKey(0); ;) {
       const page = Array.from(store.range({ from, to, limit: idsPerMessageMax }), entryOf);
       const last = page.at(-1);
       if (!last) return;

@@ -117,7 +117,7 @@ export const chunkReader = <Part extends Wanted>(
       for (let part = following; part; part = following) {
         following = takePart();
         let mayWait = true;
-        for (let at = part.from; at < part.to; ) {
+        for (let at = part.from; at < part.to;) {
           here = ahead ?? (isQuick ? hold(part, isProven, signal) : undefined);
           ahead = undefined;
           if (!here && isQuick && mayWait && (isProven || clock.monotonicMs() - leftMs < quickMs)) {

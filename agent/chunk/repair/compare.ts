@@ -37,7 +37,7 @@ export const compareWith =
         digests.push([partition, await digest(partition)]);
       const differ = (await ask(peer, 'differ', { digests, fresh: at === 0, splits }, signal)).partitions;
       if (differ.length === 0) continue;
-      for (let after: ChunkId | null = null, more = true; more; ) {
+      for (let after: ChunkId | null = null, more = true; more;) {
         const page: { ids: ChunkId[]; more: boolean } = await ask(
           peer,
           'list',

@@ -54,7 +54,7 @@ export const openForwarder = (parts: ForwarderParts): Forwarder => {
 
   const readBatch = async () => {
     const records: JournalRecord[] = [];
-    for (let after = decodeCursor(before ?? '') ?? {}; ; ) {
+    for (let after = decodeCursor(before ?? '') ?? {}; ;) {
       const limit = Math.min(pageEvents, batchEvents - records.length);
       const page = await journal.read({ after, limit });
       records.push(...page.records);

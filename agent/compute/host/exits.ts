@@ -170,7 +170,7 @@ export const openExits = (parts: ExitParts): Exits => {
         await leave(current, { why, start: 'hangs', waits: true });
         return false;
       };
-      for (let delayMs = slowStartMs; !(await endsWithin(delayMs)); ) {
+      for (let delayMs = slowStartMs; !(await endsWithin(delayMs));) {
         const refusal = await Promise.race([selfCheck.tryStart(), ended.then(() => undefined)]);
         delayMs = refusal ? slowStartMs : slowStartPeriodMs;
         const isOver =

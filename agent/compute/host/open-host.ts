@@ -39,14 +39,7 @@ import type { KeeperParts } from './keeper-steps.ts';
 import { serveHostCalls } from './serve-host-calls.ts';
 
 type OwnParts =
-  | 'hypervisor'
-  | 'lease'
-  | 'source'
-  | 'departures'
-  | 'migrations'
-  | 'lookSoon'
-  | 'firmware'
-  | 'starts';
+  'hypervisor' | 'lease' | 'source' | 'departures' | 'migrations' | 'lookSoon' | 'firmware' | 'starts';
 
 export interface HostParts
   extends Omit<KeeperParts, OwnParts | 'hosts'>,

@@ -46,7 +46,7 @@ const planWithFilters = async (parts: DraftParts, hosts: readonly LoadedHost[]):
     const { candidates } = rankHosts(members, placement, new Map(), () => 0);
     targets.set(id, new Set(candidates.map(({ hostId }) => hostId)));
   };
-  for (const nowMs = parts.runtime.clock.wallMs(); ; ) {
+  for (const nowMs = parts.runtime.clock.wallMs(); ;) {
     const plan = planMoves({ hosts, groups: [...groups.values()], targets, nowMs });
     const unread = new Set(
       plan.moves.flatMap(({ from }) =>

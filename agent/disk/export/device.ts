@@ -57,7 +57,7 @@ export const openDevice = (source: DeviceSource): Device => {
     const block = Math.floor(offset / blockBytes);
     const whole = Buffer.allocUnsafe(blockBytes);
     const writer = source.writer() ?? (await source.ready());
-    for (let isWritten = bytes.length === 0; !isWritten; ) {
+    for (let isWritten = bytes.length === 0; !isWritten;) {
       const patch = { block, isStale: false };
       patches.add(patch);
       try {

@@ -79,7 +79,7 @@ export interface Scan {
 
 /** Visits the good records from position `from` on. A record is visited whole or not at all. */
 export const scanLog = (seed: number, bytes: Buffer, from: number, visitor: LogVisitor): Scan => {
-  for (let end = from; ; ) {
+  for (let end = from; ;) {
     const head = bytes.subarray(end);
     if (head.length < headBytes) return { end, stop: 'short' };
     if (checksum(head.subarray(0, 12), seed + end) !== head.readUInt32LE(12)) return { end, stop: 'damaged' };

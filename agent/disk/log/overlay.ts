@@ -106,7 +106,7 @@ export const openOverlay = (): Overlay => {
         zeroedTo = limit;
       };
       const sorted = sortedBlocks();
-      for (let index = 0; index < sorted.length; ) {
+      for (let index = 0; index < sorted.length;) {
         const block = sorted[index] ?? 0;
         // Within each leaf the zeros go first, because the blocks are newer.
         const leafEnd = leafEndOf(block);

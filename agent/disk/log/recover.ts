@@ -79,7 +79,7 @@ const replay = async ({ calls }: Parts, { segment, copies }: Sealed): Promise<Re
     }
     return true;
   };
-  for (let end = 0; ; ) {
+  for (let end = 0; ;) {
     const from = end;
     const ended: Copy[] = [];
     for (const copy of copies) {

@@ -141,7 +141,7 @@ export const openBlockMaps = (packs: PackReader, sizes: DiskSizes = smallDiskSiz
     async nextLeaf(map, from, limit) {
       const top = map ? await node(map) : undefined;
       const end = top && isWide(top) ? await nextWideLeaf(top, from, limit) : limit;
-      for (let leaf = from; leaf < end; ) {
+      for (let leaf = from; leaf < end;) {
         const first = childFrom(top, Math.floor(leaf / nodeChildren)) * nodeChildren;
         leaf = Math.max(leaf, first);
         if (leaf >= end) break;

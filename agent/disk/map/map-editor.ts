@@ -191,7 +191,7 @@ export const mapEditor = (
   return {
     write,
     async zero(first, count) {
-      for (let block = first; block < first + count; ) {
+      for (let block = first; block < first + count;) {
         // Discarding an empty disk must not rewrite its map.
         if (Math.floor(block / leafBlocks) !== lastLeaf) block = await nextToZero(block, first + count);
         if (block === first + count) return;

@@ -40,7 +40,7 @@ const logOf = (file: Buffer): { start: number; end: number; entries: Buffer[] } 
   const end = base + file.readUInt32LE(base + storeHeader.size);
   if (end < start || end > file.length) throw unusable('they are damaged');
   const entries: Buffer[] = [];
-  for (let at = start; at + header.bytes <= end && file.readUInt16LE(at) === startMark; ) {
+  for (let at = start; at + header.bytes <= end && file.readUInt16LE(at) === startMark;) {
     const state = file[at + header.state];
     const sizes = [header.nameSize, header.dataSize].map((field) => file.readUInt32LE(at + field));
     // After a power cut, as the firmware reads it.

@@ -40,7 +40,7 @@ const writeSparse = async (
     const isHole = zeros.equals(block);
     used += isHole ? 0 : block.length;
     check(length + block.length, used);
-    for (let at = 0; !isHole && at < block.length; )
+    for (let at = 0; !isHole && at < block.length;)
       at += (await file.write(block, at, block.length - at, length + at)).bytesWritten;
     length += block.length;
   }

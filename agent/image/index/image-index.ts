@@ -79,7 +79,7 @@ export const openImageIndex = (parts: {
 
   /** Another host may write newer entries meanwhile, so this ends only when the row still says what was written. */
   const write = async (id: string, names: readonly string[], seen: ImageRow | undefined): Promise<void> => {
-    for (let row = seen, stale = names; stale.length > 0; ) {
+    for (let row = seen, stale = names; stale.length > 0;) {
       const wanted = entriesOf(row);
       await mapLimit(stale, rowsInFlightMax, (list) => {
         const entry = wanted.get(list);

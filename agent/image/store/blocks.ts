@@ -6,7 +6,7 @@ export async function* blocks(
   const block = Buffer.allocUnsafeSlow(blockBytes);
   let filled = 0;
   for await (const piece of source)
-    for (let at = 0; at < piece.length; ) {
+    for (let at = 0; at < piece.length;) {
       const part = piece.subarray(at, at + blockBytes - filled);
       block.set(part, filled);
       at += part.length;

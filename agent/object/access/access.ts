@@ -14,12 +14,7 @@ import { accountOwnerRoles, grantsAllow } from './grants-allow.ts';
 
 /** What a call is about to do. The last two and `readContainer` (a listing) may also be granted by access lists. */
 export type Use =
-  | 'readAccount'
-  | 'writeAccount'
-  | 'readContainer'
-  | 'writeContainer'
-  | 'readObject'
-  | 'writeObject';
+  'readAccount' | 'writeAccount' | 'readContainer' | 'writeContainer' | 'readObject' | 'writeObject';
 
 export interface AccessLists {
   readonly readList: string;

@@ -131,7 +131,7 @@ export const openDelivery = (
     if (found !== 'mine') return found === 'gone';
     let pauseMs = 0;
     try {
-      for (let heldAtMs = clock.monotonicMs(); !signal.aborted; ) {
+      for (let heldAtMs = clock.monotonicMs(); !signal.aborted;) {
         const { entries } = await events.range(queue, { limit: eventPageRows });
         if (entries.length === 0) return true;
         const isHeld = (): boolean => clock.monotonicMs() - heldAtMs < eventHoldMs / 3;

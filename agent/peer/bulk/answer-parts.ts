@@ -40,7 +40,7 @@ export async function* partsOf(
       if (!gathered && value.length === statedBytes && statedBytes <= bodyBytesMax)
         return yield { bytes: value, isLast: true };
       gathered ??= Buffer.allocUnsafeSlow(streamPartBytes);
-      for (let at = 0; at < value.length; ) {
+      for (let at = 0; at < value.length;) {
         const slice = value.subarray(at, at + gathered.length - length);
         gathered.set(slice, length);
         [at, length] = [at + slice.length, length + slice.length];

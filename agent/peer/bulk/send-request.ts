@@ -50,7 +50,7 @@ export const sendRequest = async (
   async function* each<T>(first: Part, take: (body: Body) => Promise<T>): AsyncGenerator<T, void> {
     let isComplete = false;
     try {
-      for (let part: Part | undefined = first; part; ) {
+      for (let part: Part | undefined = first; part;) {
         const next: Promise<Part> | undefined = part.isLast ? undefined : askNext();
         // Its failure is thrown when its turn comes.
         next?.catch(() => {});

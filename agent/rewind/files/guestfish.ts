@@ -33,7 +33,7 @@ export const openGuestfish = (
     // The appliance never sees it, so no file can contain it.
     const end = Buffer.from(`${randomUUID()}\n`);
     write(`${line}\necho ${end}`);
-    for (let tail = Buffer.alloc(0); !tail.equals(end); ) {
+    for (let tail = Buffer.alloc(0); !tail.equals(end);) {
       const { done, value } = await pieces.next();
       if (done) throw new GuestfishEnded();
       const bytes = Buffer.concat([tail, value]);

@@ -111,7 +111,7 @@ export const collector = (world: CollectorWorld, settings: CollectSettings = {})
   /** Nearly always there is nothing to drop, and no commit for that. */
   const dropAll = async (partition: Partition): Promise<void> => {
     for (const drop of [dropTombstones, dropDeleted])
-      for (let from: Uint8Array | undefined; !stopping.signal.aborted; ) {
+      for (let from: Uint8Array | undefined; !stopping.signal.aborted;) {
         from = await drop(world, partition, from);
         if (!from) break;
       }
@@ -119,7 +119,7 @@ export const collector = (world: CollectorWorld, settings: CollectSettings = {})
   const dropOldPromises = async (partition: Partition): Promise<void> => {
     const round = promises.oldRound(partition);
     if (round === undefined) return;
-    for (let from: Uint8Array | undefined; !stopping.signal.aborted; ) {
+    for (let from: Uint8Array | undefined; !stopping.signal.aborted;) {
       from = await dropPromises(world, partition, round + 1, from);
       if (!from) return;
     }

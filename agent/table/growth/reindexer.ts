@@ -46,7 +46,7 @@ export interface Reindexer {
 const indexedPartitions = (reader: KeyValueReader): Partition[] => {
   const found: Partition[] = [];
   const { to } = indexOfPartition(0xffff);
-  for (let { from } = indexOfPartition(0); ; ) {
+  for (let { from } = indexOfPartition(0); ;) {
     const [first] = reader.range({ from, to, limit: 1 });
     if (!first) return found;
     const partition = partitionOfKey(first.key);
@@ -116,7 +116,7 @@ export const openReindexer = (
       log.warn('cannot split a partition yet', { error });
     };
     if (known.depth !== depthNow()) await findLeft().catch(failed);
-    for (const due = new Set(known.left); !isStopped && known.depth === depthNow(); ) {
+    for (const due = new Set(known.left); !isStopped && known.depth === depthNow();) {
       const [old] = urgent !== undefined && due.has(urgent) ? [urgent] : due;
       if (old === undefined) break;
       due.delete(old);

@@ -28,7 +28,7 @@ export const heirsToGrow = async (
   rest: () => Promise<void>,
 ): Promise<readonly NamedGroup[]> => {
   const heirs: NamedGroup[] = [];
-  for (let from: Uint8Array | undefined; ; ) {
+  for (let from: Uint8Array | undefined; ;) {
     const { entries, next } = listRanges(keyValue, { from, partition });
     for (const { record } of entries) {
       if (heirs.length === growingHeirsMax) return heirs;

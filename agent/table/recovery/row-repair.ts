@@ -67,7 +67,7 @@ export const openRowRepair = (
 
   const look = async (partition: Partition): Promise<readonly RowName[]> => {
     const all: RowName[] = [];
-    for (let from: Uint8Array | undefined; ; ) {
+    for (let from: Uint8Array | undefined; ;) {
       const { found, next } = findDamaged(keyValue, partition, from);
       all.push(...found);
       if (!next) return all;

@@ -161,7 +161,7 @@ export const openTombstoneRuns = (store: KeyValue, settings: RunSettings = {}): 
   };
 
   function* walk(place: Place, whole: KeyRange): Generator<ScanEntry, void> {
-    for (let range = whole; ; ) {
+    for (let range = whole; ;) {
       const held: ScanEntry[] = [];
       for (const entry of store.range(range)) {
         const present = presenceOfBytes(entry.value);

@@ -61,7 +61,7 @@ const statesAt = async (
   digests: readonly Uint8Array[],
 ): Promise<ReadonlyMap<string, RowState>> => {
   const states = new Map<string, RowState>();
-  for (let at = 0; at < digests.length; ) {
+  for (let at = 0; at < digests.length;) {
     const keys = digests.slice(at);
     const { rows, taken } = await outbox.ask<'fetch'>(host, layout, { do: 'fetch', partition, keys });
     for (const row of rows)

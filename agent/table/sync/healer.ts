@@ -137,7 +137,7 @@ export const healer = (world: HealerWorld): Healer => {
     const { upTo, cleared } = ahead;
     const how = upTo === undefined ? 'copy' : 'adopted';
     const refusedRows: NamedRow[] = [];
-    for (let at = 0; at < keys.length; ) {
+    for (let at = 0; at < keys.length;) {
       const wanted = keys.slice(at, at + healRowsMax).map((key) => Buffer.from(key, 'latin1'));
       const { rows, taken } = await outbox.ask<'fetch'>(peer, world.layout(), {
         ...{ do: 'fetch', partition, keys: wanted, ...sourceCheck(ahead) },
@@ -152,7 +152,7 @@ export const healer = (world: HealerWorld): Healer => {
   /** Sends rows by digest, those that are (still) here. Gives the registers that were not taken. */
   const push = async (peer: HostId, partition: Partition, keys: readonly string[]): Promise<NamedRow[]> => {
     const refusedRows: NamedRow[] = [];
-    for (let at = 0; at < keys.length; ) {
+    for (let at = 0; at < keys.length;) {
       const rows: NamedRow[] = [];
       for (let bytes = 0; at < keys.length && rows.length < healRowsMax && bytes < healBytesMax; at++) {
         const row = readByDigest(keyValue, partition, Buffer.from(keys[at] ?? '', 'latin1'));

@@ -81,7 +81,7 @@ export const openGroupList = (world: GroupListWorld): ListGroups => {
     const groups = new Map<string, Group>();
     const answered = new Set<HostId>();
     const scan = async (host: HostId): Promise<void> => {
-      for (let from: string | null = ''; from !== null; ) {
+      for (let from: string | null = ''; from !== null;) {
         const page = await ask(host, { layout, tables, from });
         for (const group of page.groups) groups.set(`${group.table}\0${group.partitionKey}`, group);
         from = page.next;

@@ -146,7 +146,7 @@ export async function* readArchive(
     const [offset, bytes] = [index * blockBytes, await readVerified(folders, object, signal)];
     return pagesAt(at) > 0 ? extentsOfSparse(offset, bytes) : [{ offset, bytes }];
   };
-  for (let at = 0; at < manifest.length; ) {
+  for (let at = 0; at < manifest.length;) {
     const entries: number[] = [];
     let bytes = 0;
     for (; at < manifest.length && entries.length < readBlocksMax && bytes < readBytesMax; at += entryBytes) {

@@ -53,7 +53,7 @@ export async function* storedBlocksOf(
     }
   }
   for await (const { offset, bytes } of extents)
-    for (let done = 0; done < bytes.length; ) {
+    for (let done = 0; done < bytes.length;) {
       const next = Math.floor((offset + done) / blockBytes);
       if (next !== index) yield* finish();
       index = next;

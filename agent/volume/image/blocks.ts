@@ -11,7 +11,7 @@ export async function* blocksOf(extents: AsyncIterable<Extent>, blockBytes: numb
   const zeros = Buffer.alloc(blockBytes);
   let block: Block | undefined;
   for await (const { offset, bytes } of extents)
-    for (let done = 0; done < bytes.length; ) {
+    for (let done = 0; done < bytes.length;) {
       const index = Math.floor((offset + done) / blockBytes);
       if (block?.index !== index) {
         if (block && !block.bytes.equals(zeros)) yield block;

@@ -17,8 +17,7 @@ const below = {
 
 type Roles = `${(typeof below)[GrantTarget]}/${'users/:userId' | 'groups/:groupId'}/roles`;
 type GrantPath<End extends string> =
-  | `/v3${Roles}${End}`
-  | `/v3/OS-INHERIT${Exclude<Roles, `/system${string}`>}${End}/inherited_to_projects`;
+  `/v3${Roles}${End}` | `/v3/OS-INHERIT${Exclude<Roles, `/system${string}`>}${End}/inherited_to_projects`;
 
 /** The four calls that give, show and take a role; HEAD comes with GET. */
 const grants = (actor: GrantActor, target: GrantTarget, inherited: boolean) => {

@@ -17,7 +17,7 @@ const readIso = (image: Uint8Array): Map<string, string> => {
   const bytes = Buffer.from(image);
   const found = new Map<string, string>();
   const walk = (sector: number, length: number, path: string): void => {
-    for (let at = sector * 2048; at < sector * 2048 + length; ) {
+    for (let at = sector * 2048; at < sector * 2048 + length;) {
       const size = bytes[at] ?? 0;
       if (size === 0) {
         at = (Math.floor(at / 2048) + 1) * 2048;

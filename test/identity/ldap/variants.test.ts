@@ -34,7 +34,7 @@ const startProxy = async (t, url: string, { onRequest = () => true, onAnswer = (
     let [rest, sent] = [Buffer.alloc(0), Promise.resolve()];
     from.on('error', () => {}).on('close', () => sent.then(() => to.end()));
     from.on('data', (data) => {
-      for (rest = Buffer.concat([rest, data]); rest.length > 6; ) {
+      for (rest = Buffer.concat([rest, data]); rest.length > 6;) {
         const more = rest[1] < 128 ? 0 : rest[1] - 128;
         const size = 2 + more + (more ? rest.readUIntBE(2, more) : rest[1]);
         if (size > rest.length) return;

@@ -38,7 +38,7 @@ test('pages go on where the last ended, in either version, folders included', as
     next: (page: Awaited<ReturnType<typeof call>>['xml']) => string,
   ): Promise<string[]> => {
     const seen: string[] = [];
-    for (let more = ''; ; ) {
+    for (let more = ''; ;) {
       const { xml } = await call('GET', `${path}${more}`);
       seen.push(...texts(xml, 'Key'));
       for (const folder of xml.children.filter(({ name }) => name === 'CommonPrefixes'))

@@ -129,7 +129,7 @@ test('versions are listed page by page, past the version null too, and below fol
   const all = await listed(s3);
   t.is(all.length, 8);
   const seen: string[] = [];
-  for (let more = ''; ; ) {
+  for (let more = ''; ;) {
     const page = `&max-keys=1${more}`;
     const { xml } = await call('GET', `/reef?versions${page}`);
     seen.push(...(await listed(s3, page)));

@@ -79,7 +79,7 @@ const openCluster = (world, keys) => {
   };
   /** Asks one host after the other until one has done it. Returns that host's roster. */
   const change = async (work, withinMs, except = undefined) => {
-    for (const endMs = world.nowMs() + withinMs; world.nowMs() < endMs; ) {
+    for (const endMs = world.nowMs() + withinMs; world.nowMs() < endMs;) {
       const roster = random.pick(nodes.filter(({ id }) => id !== except)).program?.roster;
       let outcome = roster ? undefined : 'failed';
       world.wake();

@@ -147,7 +147,7 @@ export const startFetchRest = (parts: FetchParts): FetchRest => {
 
   const fetchShard = async (shard: string, retriesDamaged: boolean, signal: AbortSignal): Promise<void> => {
     // The first host may be too small for the backup, and the last of its space is for running guests.
-    for (let after = ''; ownShards(members).includes(shard) && !isClusterFull(members); ) {
+    for (let after = ''; ownShards(members).includes(shard) && !isClusterFull(members);) {
       const { entries, more } = await pending.rows.range(shard, { after, limit: pageRows });
       const atOnce = nowMs() - reads.changedMs < readQuietMs && reads.bytes > 0 ? 1 : fetchesMax;
       const fetch = async ({ row }: (typeof entries)[number]): Promise<void> => {

@@ -50,7 +50,7 @@ export const openSource = (
     /** What is left of a damaged list, so that it is not searched again for each chunk that it has lost. */
     let left: ObjectFilter | undefined;
     const find = async (id: string): Promise<Place> => {
-      for (let ends = 0; ends < 2 && (left?.has(id) ?? true); ) {
+      for (let ends = 0; ends < 2 && (left?.has(id) ?? true);) {
         const place = places.get(id);
         if (place) return place;
         const { value } = await listed.next();

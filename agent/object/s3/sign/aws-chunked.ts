@@ -128,7 +128,7 @@ export async function* decodeChunked(
         });
       before = { bytes: size, count: before.count + 1 };
       const hash = chain && createHash('sha256');
-      for (let rest = size; rest > 0; ) {
+      for (let rest = size; rest > 0;) {
         const piece = (await reader.some(rest)) ?? incomplete();
         hash?.update(piece);
         rest -= piece.length;

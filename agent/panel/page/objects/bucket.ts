@@ -80,7 +80,7 @@ const deleteObjects = async (bucket: string, names: readonly string[]): Promise<
 };
 
 export const deletePrefix = async (bucket: string, prefix: string): Promise<void> => {
-  for (let marker: string | undefined; ; ) {
+  for (let marker: string | undefined; ;) {
     const names = (await listEntries(bucket, { limit: deletionsPerRequest, prefix, marker })).map(entryName);
     if (names.length === 0) return;
     await deleteObjects(bucket, names);

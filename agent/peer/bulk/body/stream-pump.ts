@@ -96,7 +96,7 @@ const pump = (settings: PumpSettings) => {
 
   return {
     async send(): Promise<void> {
-      for (let isLast = false; !isLast; ) {
+      for (let isLast = false; !isLast;) {
         if (wire.socket.destroyed) throw closed();
         const piece = await local.read();
         const tagAt = frame.writeUInt32LE(piece.length) + piece.length;
@@ -108,7 +108,7 @@ const pump = (settings: PumpSettings) => {
     async receive(ticket: string): Promise<void> {
       let piece: Buffer = Buffer.alloc(0);
       const take = async (length: number): Promise<Buffer> => {
-        for (let at = 0; at < length; ) {
+        for (let at = 0; at < length;) {
           if (piece.length === 0) piece = await wire.read();
           if (piece.length === 0) throw closed();
           const copied = piece.copy(frame, at, 0, length - at);

@@ -141,7 +141,7 @@ export const checkReadiness = async (cloud, random, box) => {
   const call = (method, path, body?) => cloud.site.call(tenant.caller, method, path, body, { box });
   const isReady = async () =>
     isOk(await cloud.site.call({ isAnonymous: true }, 'GET', '/cluster/v1/ready', undefined, { box }));
-  for (const endMs = cloud.world.nowMs() + 40 * secondMs; await isReady(); ) {
+  for (const endMs = cloud.world.nowMs() + 40 * secondMs; await isReady();) {
     if (await putObject(tenant, tenant.bucket.keys[0], tenant.newName().padEnd(100_000), call)) return;
     check(
       cloud.world.nowMs() < endMs || !(await isReady()),
