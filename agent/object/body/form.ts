@@ -1,5 +1,6 @@
 /** A `multipart/form-data` body as its parts, in order, files as streams: nothing of a file is kept. */
 import { once } from 'node:events';
+import type { Readable } from 'node:stream';
 import { Busboy, type BusboyInstance } from '@fastify/busboy';
 import { ShoalError } from '../../../proto/error.ts';
 import { formFieldBytesMax, formFieldsMax } from '../limits.ts';
@@ -35,6 +36,14 @@ const refuse = (cause: unknown): ShoalError =>
   cause instanceof ShoalError
     ? cause
     : new ShoalError('BAD_REQUEST', `FormPost: ${cause instanceof Error ? cause.message : cause}`, { cause });
+
+async function* bytesOf(file: Readable): AsyncGenerator<Uint8Array> {
+  try {
+    yield* file;
+  } catch (cause) {
+    throw refuse(cause);
+  }
+}
 
 /**
  * A file must be read, or skipped, before the next part is asked for.
@@ -73,11 +82,18 @@ export async function* formParts(
   parser.on('field', (name, value, _nameIsCut, isCut) =>
     isCut ? end(tooLong(name)) : add({ kind: 'field', name, value }),
   );
-  parser.on('file', (field, body, name, _encoding, type) =>
-    add({ kind: 'file', field, name: name ?? '', type, body, skip: () => void body.resume() }),
-  );
+  let lastFile: Readable | undefined;
+  parser.on('file', (field, body, name, _encoding, type) => {
+    // An error may come while nobody reads the file.
+    lastFile = body.on('error', () => {});
+    add({ kind: 'file', field, name: name ?? '', type, body: bytesOf(body), skip: () => void body.resume() });
+  });
   parser.on('finish', () => end());
-  parser.on('error', end);
+  parser.on('error', (error) => {
+    // The parser may end a file that is cut off as if it were whole.
+    lastFile?.destroy(error as Error);
+    end(error);
+  });
   const stop = new AbortController();
   const feed = async (): Promise<void> => {
     for await (const piece of source) {
