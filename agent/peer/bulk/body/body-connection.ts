@@ -80,9 +80,14 @@ export const openBodyConnection = (address: NetConnectOpts, closed: () => void):
         ? new Error(`no connection within ${dialTimeoutMs} ms`)
         : new ShoalError('TIMEOUT', `nothing came for ${allowedMs} ms`),
     );
+  /** Node 26 asks a read buffer's memory whether it is detached, which throws for shared memory. So it is shown other memory. */
+  const nextBuffer = (): Uint8Array =>
+    wanted && !filling
+      ? Object.defineProperty(wanted.into.subarray(at), 'buffer', { value: first.buffer })
+      : first;
   const socket = connect({
     ...address,
-    onread: { buffer: () => (wanted && !filling ? wanted.into.subarray(at) : first), callback: arrived },
+    onread: { buffer: nextBuffer, callback: arrived },
   });
   socket.setNoDelay(true).on('connect', () => allowSilence(allowedMs));
   socket.on('timeout', timedOut).on('error', close);
