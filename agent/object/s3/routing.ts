@@ -12,9 +12,9 @@ const copyHeader = 'x-amz-copy-source';
 const served: readonly ServedOperation[] = Object.values(operations);
 const byMethod = Map.groupBy(served, ({ method }) => method);
 
-const unserved = words(`abac analytics annotation intelligent-tiering inventory metadataAnnotationTable
-  metadataConfiguration metadataInventoryTable metadataJournalTable metadataTable metrics renameObject restore select
-  session torrent`);
+const unserved = words(`abac analytics annotation default-storage-class intelligent-tiering inventory
+  metadataAnnotationTable metadataConfiguration metadataInventoryTable metadataJournalTable metadataTable metrics
+  part renameObject restore select session torrent`);
 
 /** Names in a query that select an operation: S3's, all of them. */
 const selecting = [...new Set([...served.map(({ subresource }) => subresource), ...unserved])]
@@ -44,7 +44,8 @@ export const operationOf = ({
 }: Pick<S3Ask, 'method' | 'bucket' | 'key' | 'query' | 'headers'>): ServedOperation => {
   const target = bucket === '' ? 'account' : key === '' ? 'bucket' : 'object';
   const name = subresourceOf(query);
-  if (name !== '') checkOne(query);
+  // GetPart, which is not served, names both `part` and `uploadId`.
+  if (name !== '' && !unserved.includes(name)) checkOne(query);
   const isCopy = headers[copyHeader] !== undefined;
   // A copy follows the upload that has the same route.
   const operation = byMethod

@@ -169,5 +169,6 @@ test('each declared operation has the route of the model, and every other one is
       t.deepEqual([declared.method, declared.target === 'object'], [method, uri.includes('{Key+}')], name);
     else t.is((await call(method, `/reef${uri.replace('{Key+}', 'a')}`)).code, 'NotImplemented', name);
   }
+  t.is((await call('GET', '/reef/a?part&partNumber=1&uploadId=u')).code, 'NotImplemented');
   t.is((await call('GET', '/reef/a', { headers: { 'x-amz-unheard-of': '1' } })).text, 'hello');
 });
