@@ -4,8 +4,8 @@
  * Plain data, which has no function, may be incomplete.
  */
 import { relative } from 'node:path';
-import { SyntaxKind } from 'typescript/unstable/ast';
-import { API, SignatureKind, SymbolFlags, TypeFlags } from 'typescript/unstable/sync';
+import { SyntaxKind } from 'typescript/ast';
+import { API, SignatureKind, SymbolFlags, TypeFlags } from 'typescript/sync';
 
 /** One that is spread is only a part, and is checked with the whole. */
 const objectsIn = (node, found = []) => {
@@ -18,7 +18,7 @@ const objectsIn = (node, found = []) => {
 export const missingMembers = (configFile: string): string[] => {
   const api = new API({ cwd: process.cwd() });
   using _ = { [Symbol.dispose]: () => api.close() };
-  const { checker, program, rootFiles } = api.updateSnapshot({ openProjects: [configFile] }).getProjects()[0];
+  const { checker, program } = api.createSnapshot({ openProjects: [configFile] }).getProjects()[0];
 
   const isPromise = (type) => ['Promise', 'PromiseLike'].includes(type.getSymbol()?.name);
   /** Of `T`, `T | undefined` and `Promise<T>`. Undefined unless that is one kind of object. */
@@ -53,7 +53,7 @@ export const missingMembers = (configFile: string): string[] => {
     ];
   };
 
-  return rootFiles.flatMap((file) =>
+  return program.getRootFileNames().flatMap((file) =>
     objectsIn(program.getSourceFile(file)).flatMap((object) => {
       const real = objectOf(checker.getContextualType(object));
       if (!real) return [];

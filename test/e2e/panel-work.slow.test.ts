@@ -58,7 +58,6 @@ test('names keep their spaces, and a rule takes a single address', async (t) => 
   await request(page, 'PUT', bucket);
   await visit(page, 'objects/inbox');
   await uploadFiles(page, fileOf(' a  b', 'x'));
-  // biome-ignore lint/performance/useDomNodeTextContent: what is rendered is the point.
   t.true((await row(page, 'a b').locator('.name').innerText()).includes(' a  b'));
 
   await visit(page, 'security-groups');
