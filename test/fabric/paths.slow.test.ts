@@ -240,6 +240,18 @@ test('without SNAT, what is translated without state leaves no lasting entry in 
   }
 });
 
+test('without SNAT, a client that calls both addresses from one port is answered by the one that it called', async (t) => {
+  if (!world.lab) await build();
+  world.router.gateway.enableSnat = false;
+  await world.lab.sync();
+  const ask = (to: string): Promise<string> =>
+    world.internet.sh(`echo '?' | socat -t 10 - UDP:${to},sourceport=4000,readbytes=1`);
+  for (const { name, addresses, floating } of machines.filter(({ floating }) => floating)) {
+    const both = [`${floating.address}:${floating.kind === 'forwarded' ? 7007 : 7}`, `${addresses[0]}:7`];
+    for (const to of [...both, ...both, both[0]]) t.is(await ask(to), '2', `${name} at ${to}`);
+  }
+});
+
 /** Gives the floating IPs to the two servers that have had one, and none to a server beyond the list. */
 const associate = (...addresses: string[]): void => {
   const { router, bound } = world;

@@ -12,10 +12,10 @@ import { familyOf, type Lines, withSet } from './nftables.ts';
 export const detourMac = 'fa:16:3f:00:00:01';
 
 /**
- * How the holder's router shows its switch a request for a fixed address to which it also sends translated ones. No
- * forwarded packet has this TTL, and no packet mark leaves a namespace.
+ * How the holder's router shows its switch that a request takes the detour, and which of a server's two addresses it
+ * was for. No forwarded packet has these TTLs, and no packet mark leaves a namespace.
  */
-export const detourTtl = 0;
+export const detourTtls = { fixed: 0, floating: 255 };
 const restoredTtl = 64;
 
 export type RequestDetours = Record<'tag' | 'divert', Lines>;
@@ -61,7 +61,7 @@ export const requestDetours = (
         );
       const tags = [
         to(remoteIps, withSet('ip saddr !=', inner) || ''),
-        stateless.length > 0 && `ip ttl ${detourTtl}`,
+        stateless.length > 0 && `ip ttl { ${detourTtls.fixed}, ${detourTtls.floating} }`,
       ];
       const divert = to(
         [...gateway.localIps, ...stateless.filter((target) => mayBeHere(view, network, target))],
@@ -72,7 +72,7 @@ export const requestDetours = (
           ...tags.map(
             (match) => match && withSet(`${from} oifname`, links, `${match} ether saddr set ${detourMac}`),
           ),
-          stateless.length > 0 && `${from} ip ttl ${detourTtl} ip ttl set ${restoredTtl}`,
+          stateless.length > 0 && `${from} ip ttl ${detourTtls.fixed} ip ttl set ${restoredTtl}`,
         ],
         divert: divert && withSet(`ether saddr ${detourMac} iifname`, links, divert),
       };

@@ -2,7 +2,7 @@
  * Without SNAT, a server behind a floating IP is also reached at its fixed address. The router on its host tracks such
  * requests, and translates no reply to them (docs/design/data-plane.md#detours).
  */
-import { detourMac, detourTtl } from './detours.ts';
+import { detourMac, detourTtls } from './detours.ts';
 import { type Gateway, statelessIpsOf } from './gateway.ts';
 import type { HostView } from './host-view.ts';
 import { chain, type Lines, withSet } from './nftables.ts';
@@ -16,6 +16,15 @@ export type FixedAddressRules = Record<'chains' | 'requests' | 'replies' | 'forw
  */
 const briefEntry =
   'ct timeout brief { protocol tcp; l3proto ip; policy = { syn_sent: 2, established: 2, fin_wait: 2, close_wait: 2, last_ack: 2, retrans: 2, unack: 2 }; }';
+
+/** Recent clients of each fixed address. Their requests for its floating IP are tracked too, as they may share an entry. */
+const callers = 'set callers { typeof ip saddr . ip daddr; flags dynamic, timeout; timeout 3m; }';
+/** The mark of an entry whose latest request was for the floating IP. */
+const floatingMark = 2;
+
+/** Ends a rule that has translated a request without state. */
+export const afterTranslation = ({ enableSnat }: Gateway): string =>
+  enableSnat ? 'notrack accept' : 'goto translated';
 
 /** `zones` maps each fixed address that is translated with state to its conntrack zone. */
 export const fixedAddressRules = (
@@ -42,13 +51,22 @@ export const fixedAddressRules = (
     'oifname "tr*" ip saddr',
     [...statelessIps, ...forwardedIps].map(({ address }) => address),
   );
+  const toStateless = (from: string, then: string): string | false =>
+    withSet(`${from} ct state != untracked ip daddr`, addressesOf(stateless), then);
   return {
     chains: translated
       ? [
           briefEntry,
+          callers,
+          chain('translated', [
+            limited && `ip saddr . ip daddr @callers ${limited} accept`,
+            'notrack accept',
+          ]),
           chain('brief_entries', [
             'type filter hook forward priority 5',
-            `${translated} meta l4proto tcp ct state new ct timeout set "brief"`,
+            ...[translated, `ct mark ${floatingMark}`].map(
+              (match) => `${match} meta l4proto tcp ct state new ct timeout set "brief"`,
+            ),
             // These are mostly replies, so they count as connections to the port that sends them.
             `${translated} ct state new meta mark set meta mark >> 16`,
           ]),
@@ -61,13 +79,17 @@ export const fixedAddressRules = (
     ]),
     replies: [withSet('iifname "rt*" ip saddr', addressesOf(statelessIps), 'accept')],
     forward: [
-      withSet(
-        'iifname "gw*" ct state != untracked ip daddr',
-        addressesOf(stateless),
-        `ip ttl set ${detourTtl}`,
+      toStateless(
+        'iifname "gw*"',
+        `ip ttl set ${detourTtls.fixed} ct mark set 0 update @callers { ip saddr . ip daddr }`,
       ),
-      // What comes through a floating IP without state is not tracked, so the reply to it is never established.
-      translated && 'oifname "tr*" ct state established,related accept',
+      toStateless('iifname "tr*"', `ip ttl set ${detourTtls.floating} ct mark set ${floatingMark}`),
+      toStateless(`ether saddr ${detourMac}`, 'ct mark set 0'),
+      toStateless(
+        `ether saddr ${detourMac} ip ttl ${detourTtls.floating - 1}`,
+        `ct mark set ${floatingMark}`,
+      ),
+      translated && `oifname "tr*" ct state established,related ct mark != ${floatingMark} accept`,
     ],
     snat: [translated && `${translated} accept`],
   };

@@ -3,6 +3,8 @@
  * directions are translated without state. No connection then depends on the host through which it came.
  */
 import type { ForwardedIpSpec, ForwardingSpec, PortRange } from '../spec/topology.ts';
+import { afterTranslation } from './fixed-addresses.ts';
+import type { Gateway } from './gateway.ts';
 import { chain, type Lines, withSet } from './nftables.ts';
 
 export interface ForwardingRules {
@@ -33,11 +35,11 @@ const mapPorts = (field: string, from: PortRange, to: PortRange): string => {
 
 const chainName = (prefix: string, address: string): string => `${prefix}_${address.replaceAll('.', '_')}`;
 
-const inward = ({ address, rules }: ForwardedIpSpec): string =>
+const inward = ({ address, rules }: ForwardedIpSpec, then: string): string =>
   chain(chainName('inward', address), [
     ...rules.map(
       ({ protocol, external, internal, fixedAddress }) =>
-        `${mapPorts(`${protocol} dport`, external, internal)} ip daddr set ${fixedAddress} notrack accept`,
+        `${mapPorts(`${protocol} dport`, external, internal)} ip daddr set ${fixedAddress} ${then}`,
     ),
     'drop',
   ]);
@@ -68,8 +70,10 @@ const outward = (
   ),
 ];
 
-/** `isRouted`: the targets are also reached at their fixed addresses, so their replies are looked up. */
-export const forwardingRules = (ips: readonly ForwardedIpSpec[], isRouted: boolean): ForwardingRules => {
+export const forwardingRules = (gateway: Gateway): ForwardingRules => {
+  const ips = gateway.forwardedIps;
+  // The targets are then also reached at their fixed addresses, so their replies are looked up.
+  const isRouted = !gateway.enableSnat;
   const byTarget = Map.groupBy(
     ips.flatMap(({ address, rules }) => rules.map((rule) => ({ ...rule, address }))),
     ({ fixedAddress }) => fixedAddress,
@@ -81,7 +85,10 @@ export const forwardingRules = (ips: readonly ForwardedIpSpec[], isRouted: boole
     );
   const targets = [...byTarget.keys()];
   return {
-    chains: [...ips.map(inward), ...[...byTarget].flatMap((target) => outward(...target, isRouted))],
+    chains: [
+      ...ips.map((ip) => inward(ip, afterTranslation(gateway))),
+      ...[...byTarget].flatMap((target) => outward(...target, isRouted)),
+    ],
     inward: jump(
       'iifname "tr*" ip daddr',
       'inward',
