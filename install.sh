@@ -149,10 +149,6 @@ install_files() {
   trap 'rm -rf "$work"' EXIT
   trap 'exit 1' HUP INT TERM
   if [ -d "$here/agent" ]; then build_checkout; else cp -R "$here" "$work/new"; fi
-  # Node installs the other packages, but does not start without this one.
-  if ldd "$work/new/$node" 2>/dev/null | grep -q 'libatomic.*not found'; then
-    apt_install libatomic1 || fail 'cannot install libatomic1, which Node needs. Install it as root.'
-  fi
   "$work/new/dist/cli/packaging/shoal" --help >/dev/null
   # Otherwise a power cut could leave empty files in place of the old installation.
   find "$work/new" ! -type l -exec sync {} +
@@ -227,6 +223,10 @@ if [ -n "$deb" ]; then
   bin=/usr/bin
 else
   [ -f "$here/cli/bin.js" ] || fail "$here does not contain shoal. Run this script in a checkout, or use --deb." 2
+  # Node installs the other packages, but does not start without this one.
+  if ldd "$here/$node" 2>/dev/null | grep -q 'libatomic.*not found'; then
+    apt_install libatomic1 || fail 'cannot install libatomic1, which Node needs. Install it as root.'
+  fi
   if [ "$here" != "$prefix" ] || [ -d "$here/agent" ]; then install_files; fi
   mkdir -p "$bin"
   ln -sf "$prefix/dist/cli/packaging/shoal" "$bin/shoal"
