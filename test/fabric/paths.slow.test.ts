@@ -248,7 +248,12 @@ test('without SNAT, a client that calls both addresses from one port is answered
     world.internet.sh(`echo '?' | socat -t 10 - UDP:${to},sourceport=4000,readbytes=1`);
   for (const { name, addresses, floating } of machines.filter(({ floating }) => floating)) {
     const both = [`${floating.address}:${floating.kind === 'forwarded' ? 7007 : 7}`, `${addresses[0]}:7`];
-    for (const to of [...both, ...both, both[0]]) t.is(await ask(to), '2', `${name} at ${to}`);
+    for (const to of [...both, ...both]) t.is(await ask(to), '2', `${name} at ${to}`);
+    // The agent loads its rules anew, and the entries stay.
+    await world.lab.stop('a');
+    await world.lab.start('a');
+    await world.lab.sync();
+    t.is(await ask(both[0]), '2', `${name} after a restart`);
   }
 });
 

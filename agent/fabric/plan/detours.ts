@@ -16,7 +16,7 @@ export const detourMac = 'fa:16:3f:00:00:01';
  * was for. No forwarded packet has these TTLs, and no packet mark leaves a namespace.
  */
 export const detourTtls = { fixed: 0, floating: 255 };
-const restoredTtl = 64;
+export const restoredTtl = 64;
 
 export type RequestDetours = Record<'tag' | 'divert', Lines>;
 type Target = Pick<FloatingIpSpec, 'portId' | 'fixedAddress'>;
@@ -73,6 +73,8 @@ export const requestDetours = (
             (match) => match && withSet(`${from} oifname`, links, `${match} ether saddr set ${detourMac}`),
           ),
           stateless.length > 0 && `${from} ip ttl ${detourTtls.fixed} ip ttl set ${restoredTtl}`,
+          stateless.length > 0 &&
+            `${from} ether saddr != ${detourMac} ip ttl ${detourTtls.floating} ip ttl set ${restoredTtl}`,
         ],
         divert: divert && withSet(`ether saddr ${detourMac} iifname`, links, divert),
       };

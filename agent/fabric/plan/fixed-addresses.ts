@@ -2,7 +2,7 @@
  * Without SNAT, a server behind a floating IP is also reached at its fixed address. The router on its host tracks such
  * requests, and translates no reply to them (docs/design/data-plane.md#detours).
  */
-import { detourMac, detourTtls } from './detours.ts';
+import { detourMac, detourTtls, restoredTtl } from './detours.ts';
 import { type Gateway, statelessIpsOf } from './gateway.ts';
 import type { HostView } from './host-view.ts';
 import { chain, type Lines, withSet } from './nftables.ts';
@@ -17,14 +17,8 @@ export type FixedAddressRules = Record<'chains' | 'requests' | 'replies' | 'forw
 const briefEntry =
   'ct timeout brief { protocol tcp; l3proto ip; policy = { syn_sent: 2, established: 2, fin_wait: 2, close_wait: 2, last_ack: 2, retrans: 2, unack: 2 }; }';
 
-/** Recent clients of each fixed address. Their requests for its floating IP are tracked too, as they may share an entry. */
-const callers = 'set callers { typeof ip saddr . ip daddr; flags dynamic, timeout; timeout 3m; }';
-/** The mark of an entry whose latest request was for the floating IP. */
+/** The mark of an entry whose latest request was for the floating IP. A client may call both addresses from one port. */
 const floatingMark = 2;
-
-/** Ends a rule that has translated a request without state. */
-export const afterTranslation = ({ enableSnat }: Gateway): string =>
-  enableSnat ? 'notrack accept' : 'goto translated';
 
 /** `zones` maps each fixed address that is translated with state to its conntrack zone. */
 export const fixedAddressRules = (
@@ -57,11 +51,6 @@ export const fixedAddressRules = (
     chains: translated
       ? [
           briefEntry,
-          callers,
-          chain('translated', [
-            limited && `ip saddr . ip daddr @callers ${limited} accept`,
-            'notrack accept',
-          ]),
           chain('brief_entries', [
             'type filter hook forward priority 5',
             ...[translated, `ct mark ${floatingMark}`].map(
@@ -79,15 +68,15 @@ export const fixedAddressRules = (
     ]),
     replies: [withSet('iifname "rt*" ip saddr', addressesOf(statelessIps), 'accept')],
     forward: [
+      toStateless('iifname "gw*"', `ip ttl set ${detourTtls.fixed} ct mark set 0`),
       toStateless(
-        'iifname "gw*"',
-        `ip ttl set ${detourTtls.fixed} ct mark set 0 update @callers { ip saddr . ip daddr }`,
+        'iifname "tr*"',
+        `${limited} ip ttl set ${detourTtls.floating} ct mark set ${floatingMark}`,
       ),
-      toStateless('iifname "tr*"', `ip ttl set ${detourTtls.floating} ct mark set ${floatingMark}`),
       toStateless(`ether saddr ${detourMac}`, 'ct mark set 0'),
       toStateless(
         `ether saddr ${detourMac} ip ttl ${detourTtls.floating - 1}`,
-        `ct mark set ${floatingMark}`,
+        `ip ttl set ${restoredTtl - 1} ct mark set ${floatingMark}`,
       ),
       translated && `oifname "tr*" ct state established,related ct mark != ${floatingMark} accept`,
     ],

@@ -3,8 +3,6 @@
  * directions are translated without state. No connection then depends on the host through which it came.
  */
 import type { ForwardedIpSpec, ForwardingSpec, PortRange } from '../spec/topology.ts';
-import { afterTranslation } from './fixed-addresses.ts';
-import type { Gateway } from './gateway.ts';
 import { chain, type Lines, withSet } from './nftables.ts';
 
 export interface ForwardingRules {
@@ -35,11 +33,11 @@ const mapPorts = (field: string, from: PortRange, to: PortRange): string => {
 
 const chainName = (prefix: string, address: string): string => `${prefix}_${address.replaceAll('.', '_')}`;
 
-const inward = ({ address, rules }: ForwardedIpSpec, then: string): string =>
+const inward = ({ address, rules }: ForwardedIpSpec, isRouted: boolean): string =>
   chain(chainName('inward', address), [
     ...rules.map(
       ({ protocol, external, internal, fixedAddress }) =>
-        `${mapPorts(`${protocol} dport`, external, internal)} ip daddr set ${fixedAddress} ${then}`,
+        `${mapPorts(`${protocol} dport`, external, internal)} ip daddr set ${fixedAddress} ${isRouted ? '' : 'notrack '}accept`,
     ),
     'drop',
   ]);
@@ -70,10 +68,8 @@ const outward = (
   ),
 ];
 
-export const forwardingRules = (gateway: Gateway): ForwardingRules => {
-  const ips = gateway.forwardedIps;
-  // The targets are then also reached at their fixed addresses, so their replies are looked up.
-  const isRouted = !gateway.enableSnat;
+/** `isRouted`: the targets are also reached at their fixed addresses, so their requests and replies are looked up. */
+export const forwardingRules = (ips: readonly ForwardedIpSpec[], isRouted: boolean): ForwardingRules => {
   const byTarget = Map.groupBy(
     ips.flatMap(({ address, rules }) => rules.map((rule) => ({ ...rule, address }))),
     ({ fixedAddress }) => fixedAddress,
@@ -86,7 +82,7 @@ export const forwardingRules = (gateway: Gateway): ForwardingRules => {
   const targets = [...byTarget.keys()];
   return {
     chains: [
-      ...ips.map((ip) => inward(ip, afterTranslation(gateway))),
+      ...ips.map((ip) => inward(ip, isRouted)),
       ...[...byTarget].flatMap((target) => outward(...target, isRouted)),
     ],
     inward: jump(

@@ -8,7 +8,7 @@ import { hairpinRules } from './balancer-hairpin.ts';
 import { connectionLimits } from './connection-limits.ts';
 import { repliesToHosts } from './detours.ts';
 import { nameserversOf, rangeAround } from './dhcp.ts';
-import { afterTranslation, fixedAddressRules } from './fixed-addresses.ts';
+import { fixedAddressRules } from './fixed-addresses.ts';
 import { forwardingRules } from './forwarding.ts';
 import { type Gateway, routerNamespace, statelessIpsOf } from './gateway.ts';
 import {
@@ -186,7 +186,7 @@ const translation = (
   // Each association has its own conntrack zone, so its translations end when it does.
   const zones = (key: 'address' | 'fixedAddress'): string[] =>
     localIps.map((ip) => `${ip[key]} : ${view.indexOf(`${ip.address} ${ip.portId} ${ip.fixedAddress}`)}`);
-  const forwarding = forwardingRules(gateway);
+  const forwarding = forwardingRules(gateway.forwardedIps, !enableSnat);
   const hairpin = hairpinRules(view, gateway);
   const detoured = gateway.isHolder ? repliesToHosts(gateway) : [];
   const fixed = fixedAddressRules(view, gateway, zones('fixedAddress'), forwarding.toTargets);
@@ -202,7 +202,12 @@ const translation = (
       ...tracking(view, router, gateway, inside, [forwarding.replies, ...fixed.replies]),
       withSet('iifname "tr*" ct zone set ip daddr map', zones('address')),
       withSet('iifname "rt*" ct zone set ip saddr map', zones('fixedAddress')),
-      withSet('iifname "tr*" ip daddr set ip daddr map', inward(statelessIps), afterTranslation(gateway)),
+      withSet(
+        'iifname "tr*" ip daddr',
+        (enableSnat ? statelessIps : gateway.movingIps).map(({ address }) => address),
+        'notrack',
+      ),
+      withSet('iifname "tr*" ip daddr set ip daddr map', inward(statelessIps)),
       withSet(
         'iifname "rt*" ip saddr',
         statelessIps.map((ip) => ip.fixedAddress),

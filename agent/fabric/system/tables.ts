@@ -4,9 +4,7 @@ import { run } from '../../base/command.ts';
 import type { Check } from './checks.ts';
 import { inside, type Namespace } from './command.ts';
 
-/** Without the elements of dynamic sets, which packets add. */
-export const listTable = (name: string): string =>
-  `nft --stateless list table ${name} | sed '/^\t\tflags dynamic/,/^\t}/d'`;
+export const listTable = (name: string): string => `nft --stateless list table ${name}`;
 
 /** Runs `script` as one transaction. Resolves with the check that the `listings` are still as it left them. */
 export const loadTables = async (
