@@ -1,6 +1,6 @@
 /** Real agents on loopback, each run from a source tree of the test's choice. */
 import { execFileSync, spawnSync } from 'node:child_process';
-import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
+import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parse } from 'yaml';
@@ -14,6 +14,17 @@ export const lacksHistory = (oldCommit) =>
   spawnSync('git', ['cat-file', '-e', oldCommit], { cwd: current }).status !== 0 &&
   `commit ${oldCommit} is not in this checkout (git fetch --unshallow)`;
 
+/** 0.10.0 and 0.11.0 came with Node 24. On today's Node they need what `nextBuffer` does in today's version of this file. */
+const adaptToNode = (tree) => {
+  const file = join(tree, 'agent/peer/bulk/body/body-connection.ts');
+  if (!existsSync(file)) return;
+  const adapted = readFileSync(file, 'utf8').replace(
+    'wanted?.into.subarray(at) ?? first',
+    "(wanted ? Object.defineProperty(wanted.into.subarray(at), 'buffer', { value: first.buffer }) : first)",
+  );
+  writeFileSync(file, adapted);
+};
+
 export const checkOutOldRelease = (t, oldCommit) => {
   const tree = mkdtempSync(join(tmpdir(), 'shoal-old-'));
   t.teardown(() => rmSync(tree, { recursive: true }));
@@ -22,6 +33,7 @@ export const checkOutOldRelease = (t, oldCommit) => {
     cwd: current,
   });
   execFileSync('tar', ['-xf', archive], { cwd: tree });
+  adaptToNode(tree);
   // The old release runs on today's node_modules. This library is a development dependency for its sake alone.
   import.meta.resolve('@libp2p/mdns');
   symlinkSync(join(current, 'node_modules'), join(tree, 'node_modules'));
