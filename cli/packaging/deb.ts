@@ -58,7 +58,8 @@ const tidyInstallation = (home: string): void => {
   }
 };
 
-const lintianOverrides = `# Node's own build, which includes zlib. Debian's Node is too old.
+const lintianOverrides = `# Node's own build, which includes zlib and Mbed TLS. Debian's Node is too old.
+shoal: embedded-library mbedtls [usr/lib/shoal/node_modules/node/bin/node]
 shoal: embedded-library zlib [usr/lib/shoal/node_modules/node/bin/node]
 `;
 
