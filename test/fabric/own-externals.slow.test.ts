@@ -118,7 +118,10 @@ test("a member's copy of a public address neither shares its fence nor opens the
     await sh(`${inSwitch} ip -json link show tap${neighbor.port.id.slice(0, 11)}`),
   );
   const filter = await sh(`${inSwitch} nft list chain inet shoal to_host`);
-  t.deepEqual(filter.match(/\S+ \. 203\.0\.113\.77/g), [`"${master}" . ${address}`]);
+  t.deepEqual(
+    filter.match(/^.*203\.0\.113\.77/gm).map((rule) => /iifname (\S+)/.exec(rule)?.[1]),
+    [`"${master}"`],
+  );
   t.deepEqual(lab.problems(), []);
   Object.assign(world, { copy, twin });
 });

@@ -39,7 +39,7 @@ test('cpu: a resize needs a host for the new model, and none for the old one', a
   const resizeTo = async (model) => ({ resize: { flavorRef: (await flavorWith(model)).flavorRef } });
   t.regex(
     (await act(id, await resizeTo('x86-64-v4'))).text,
-    /its own host .* lack the CPU features avx512bw/,
+    /server's own host .* lack the CPU features avx512bw/,
   );
   const b = await addHost('b', old);
   await actUntil(id, await resizeTo('x86-64-v2'), 'VERIFY_RESIZE');
