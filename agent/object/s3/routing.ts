@@ -21,15 +21,19 @@ const selecting = [...new Set([...served.map(({ subresource }) => subresource), 
   .filter((name) => name !== '')
   .sort();
 
+/** With a value, `part` is a parameter of somebody's own link. */
+const selects = (query: URLSearchParams, name: string): boolean =>
+  name === 'part' ? query.has(name, '') : query.has(name);
+
 /** '' where it has none. Beside `uploadId`, `partNumber` is a number of that call. */
 export const subresourceOf = (query: URLSearchParams): string => {
   if (query.size === 0) return '';
-  return selecting.find((name) => query.has(name)) ?? (query.has('partNumber') ? 'partNumber' : '');
+  return selecting.find((name) => selects(query, name)) ?? (query.has('partNumber') ? 'partNumber' : '');
 };
 
 /** Which of two calls was meant nobody knows. Throws InvalidArgument. */
 const checkOne = (query: URLSearchParams): void => {
-  const named = selecting.filter((name) => query.has(name));
+  const named = selecting.filter((name) => selects(query, name));
   if (named.length > 1)
     throw s3Error('InvalidArgument', `Conflicting query string parameters: ${named.join(', ')}`);
 };

@@ -170,5 +170,6 @@ test('each declared operation has the route of the model, and every other one is
     else t.is((await call(method, `/reef${uri.replace('{Key+}', 'a')}`)).code, 'NotImplemented', name);
   }
   t.is((await call('GET', '/reef/a?part&partNumber=1&uploadId=u')).code, 'NotImplemented');
+  t.is((await call('GET', '/reef/a?part=2')).text, 'hello');
   t.is((await call('GET', '/reef/a', { headers: { 'x-amz-unheard-of': '1' } })).text, 'hello');
 });
