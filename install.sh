@@ -126,7 +126,7 @@ apt_install() {
 
 # Builds this checkout into $work/new, downloading its dependencies unless they are installed already.
 build_checkout() {
-  command -v npm >/dev/null || fail 'npm is missing. Install Node 26 with npm, or use --deb.'
+  command -v npm >/dev/null || fail 'npm is missing. Install Node 26 and npm, or use --deb.'
   source=$here
   if [ ! -x "$here/$node" ] || ! (cd "$here" && npm ls --omit=dev >/dev/null 2>&1); then
     source=$work/source

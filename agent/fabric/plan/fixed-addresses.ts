@@ -68,11 +68,13 @@ export const fixedAddressRules = (
     ]),
     replies: [withSet('iifname "rt*" ip saddr', addressesOf(statelessIps), 'accept')],
     forward: [
+      // On the holder, the link that a request comes from shows which address it was for.
       toStateless('iifname "gw*"', `ip ttl set ${detourTtls.fixed} ct mark set 0`),
       toStateless(
         'iifname "tr*"',
         `${limited} ip ttl set ${detourTtls.floating} ct mark set ${floatingMark}`,
       ),
+      // On the server's host its TTL does, which routing has lowered by one.
       toStateless(`ether saddr ${detourMac}`, 'ct mark set 0'),
       toStateless(
         `ether saddr ${detourMac} ip ttl ${detourTtls.floating - 1}`,
