@@ -293,14 +293,16 @@ const swiftActions = {
       { ids: swiftIds(source), headers, refused: !from },
     );
   }),
-  updateObject: onCurrent((turn, _current, _bucket, doc) => {
+  // A locked version may only gain metadata. Each of these values is new, so it replaces what was there.
+  updateObject: onCurrent((turn, current, _bucket, doc) => {
     const [sets, headers] = newFacts(turn, 'x-object-meta-');
-    if (turn.flag()) return { ids: swiftIds(doc), headers, sets };
+    if (turn.flag()) return { ids: swiftIds(doc), headers, sets, refused: isLocked(current) };
     const { metadata } = sets;
     return {
       ids: swiftIds(doc),
       headers: prefixed('x-object-meta-', metadata),
       sets: { metadata, language: undefined },
+      refused: isLocked(current) && (current.language || Object.keys(current.metadata ?? {}).length > 0),
     };
   }),
   deleteObject: on(
