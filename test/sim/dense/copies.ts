@@ -5,6 +5,7 @@ import { admin } from '../whole/site.ts';
 import { cluster, compute, identity, network, volume } from '../whole/tenants.ts';
 import { currentOf } from './areas/buckets.ts';
 import { object as objectKind } from './areas/object-model.ts';
+import { replicatedFlavorOf } from './areas/server-states.ts';
 import { any, differs } from './compare.ts';
 import { visitExport, visitGuest } from './disks.ts';
 import type { Doc } from './model.ts';
@@ -170,10 +171,11 @@ export const checkCopies = async (turn, saved: Saved, restore, wanted: Doc[]): P
   for (const item of made.filter(({ id }) => wanted.some((doc) => doc.id === id))) {
     const [[kind, fields], original] = [copied[item.kind], wanted.find(({ id }) => id === item.id)];
     const copy = await showCopy(turn, kind, item.newId);
+    const expected = kind === 'server' ? { ...original, flavor: replicatedFlavorOf(original) } : original;
     judge(
       differs(
         `the copy of ${kind} ${item.id}`,
-        Object.fromEntries(fields.split(' ').map((field) => [field, original[field]])),
+        Object.fromEntries(fields.split(' ').map((field) => [field, expected[field]])),
         copy,
       ),
     );

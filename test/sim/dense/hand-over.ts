@@ -6,7 +6,7 @@ import { cluster, compute } from '../whole/tenants.ts';
 import { access } from '../whole/workload/copies.ts';
 import { promote, untilHeld } from '../whole/workload/sites.ts';
 import { noteBackup } from './areas/backups.ts';
-import { hostField, isCalm, mayBoot } from './areas/server-states.ts';
+import { hostField, isCalm, mayBoot, replicatedFlavorOf } from './areas/server-states.ts';
 import { any } from './compare.ts';
 
 /** A build then outlasts the steps of a hand-over, but not its grace. */
@@ -69,5 +69,7 @@ export const handOver = async (turn): Promise<boolean> => {
   if (isDoubtful) await turn.observer.accept(turn, ['backup']);
   if (isDoubtful) for (const doc of model.where('backup', 'status', 'error')) doc.$parent = undefined;
   for (const server of model.all('server')) Object.assign(mayBoot(server), { [hostField]: any });
+  for (const server of model.all('server', ({ flavor }) => flavor))
+    server.flavor = replicatedFlavorOf(server);
   return true;
 };

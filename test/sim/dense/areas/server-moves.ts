@@ -8,7 +8,17 @@ import { isBootable } from './images.ts';
 import { isLocal } from './machines.ts';
 import { isUnlimited } from './restores.ts';
 import { drawLabels, newScript } from './server-model.ts';
-import { act, boots, bootsIfOn, flavorOf, hostField, mayBoot, moves, settled } from './server-states.ts';
+import {
+  act,
+  boots,
+  bootsIfOn,
+  flavorOf,
+  hostField,
+  mayBoot,
+  moves,
+  replicatedFlavorOf,
+  settled,
+} from './server-states.ts';
 import { tryVolumeImage } from './server-trials.ts';
 import { checkDrive, checkGuest, checkViews, postPassword, withHistory } from './server-views.ts';
 import { fromImage } from './volume-model.ts';
@@ -246,12 +256,7 @@ const actions = Object.fromEntries([
     (turn, server) =>
       isLocal(turn.cloud, server) && {
         effect() {
-          const { flavor } = server;
-          if (flavor.extra_specs['shoal:root_disk'])
-            server.flavor = {
-              ...flavor,
-              extra_specs: { ...flavor.extra_specs, 'shoal:root_disk': 'replicated' },
-            };
+          server.flavor = replicatedFlavorOf(server);
           return Object.assign(mayBoot(server), { $data: undefined, $scratch: undefined, $file: undefined });
         },
       },

@@ -78,3 +78,9 @@ export const flavorOf = ({ name, vcpus, ram, disk, swap, extra_specs, [ephemeral
   // A server shows where its root disk is.
   extra_specs: { ...extra_specs, ...(extra_specs['shoal:root_disk'] && { 'shoal:root_disk': any }) },
 });
+
+/** The flavor that a server shows after a conversion, and after a restore. A root volume has no bearing on it. */
+export const replicatedFlavorOf = ({ image, flavor }) =>
+  image && flavor.extra_specs['shoal:root_disk']
+    ? { ...flavor, extra_specs: { ...flavor.extra_specs, 'shoal:root_disk': 'replicated' } }
+    : flavor;
