@@ -43,7 +43,7 @@ export const simTransport = (host: Host, box: Box, parts: TransportParts, settin
   const boxOf = (place) => box.cloud.boxAt.get(place);
   const isIntact = ({ place, life }) => {
     const [{ ports, node }, { isCut }] = [boxOf(place), box.cloud.network];
-    const isServed = ports.peer?.life === life && ports.peer.admits(self) && !node.paused;
+    const isServed = ports.peer?.life === life && ports.peer.roster.has(self) && !node.paused;
     return isServed && !isCut(box.place, place) && !isCut(place, box.place);
   };
   const silenceMs = (other) => {
@@ -192,7 +192,7 @@ export const simTransport = (host: Host, box: Box, parts: TransportParts, settin
       if (!peers.has(other) || silenceMs(other) >= pingEveryMs) send(placeOf(other), { kind: 'ping' });
     host.after(pingEveryMs / 2, ping);
   };
-  box.ports.peer = { receive, life, admits: roster.has, answerJoin: parts.answerJoin };
+  box.ports.peer = { receive, life, roster, answerJoin: parts.answerJoin };
   host.after(0, ping);
 
   const bulk = simBulk(rpc);

@@ -3,9 +3,12 @@ import { minuteMs } from '../../../../proto/units.ts';
 import { bindingOf, passphrase, tangKeysOf, unlocksWith } from '../../../fake/unlock.ts';
 import { check } from '../cloud.ts';
 
-/** Before each step of the work, where the power could fail. */
+const isRemoved = ({ hostId }, boxes): boolean =>
+  boxes.some(({ ports: { peer } }) => peer?.roster.hasHad(hostId) && !peer.roster.has(hostId));
+
+/** Before each step of the work, where the power could fail. A removed host is meant to stay locked. */
 export const checkOpens = ({ boxes }) => {
-  for (const box of boxes.filter(({ volumes, isRetired }) => volumes && !isRetired)) {
+  for (const box of boxes.filter((each) => each.volumes && !each.isRetired && !isRemoved(each, boxes))) {
     check(
       box.volumes.every(({ slots }) => slots[0] === passphrase),
       'Opens',
