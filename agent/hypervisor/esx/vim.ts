@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import type { Duplex } from 'node:stream';
 import { createWebSocketStream, WebSocket } from 'ws';
 import { ShoalError } from '../../../proto/error.ts';
+import { overConnection } from '../../base/node-http.ts';
 import { childOf, childrenOf, textOf, type XmlNode } from '../../object/s3/xml-reader.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import { type HttpsAnswer, type HttpsRequest, openHttps, readText } from '../remote/https.ts';
@@ -175,7 +176,7 @@ export const openVim = (runtime: Runtime, settings: EsxSettings): Vim => {
     openTicket: (ticket, signal) =>
       https.upgrade(signal, async (socket) => {
         const url = `wss://${https.authority}/ticket/${encodeURIComponent(ticket)}`;
-        const webSocket = new WebSocket(url, 'binary', { createConnection: () => socket });
+        const webSocket = new WebSocket(url, 'binary', { createConnection: overConnection(socket) });
         const stream = createWebSocketStream(webSocket).on('error', () => undefined);
         const refused = once(webSocket, 'unexpected-response').then(([, answer]) => {
           https.obeyPause(answer);

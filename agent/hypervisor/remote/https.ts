@@ -14,7 +14,7 @@ import { ShoalError } from '../../../proto/error.ts';
 import { parseRetryAfterMs } from '../../../proto/retry-after.ts';
 import { decodeText } from '../../../proto/text-file.ts';
 import { secondMs } from '../../../proto/units.ts';
-import { request } from '../../base/node-http.ts';
+import { overConnection, request } from '../../base/node-http.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import { fileBlocks } from './disk-files.ts';
 import { answerBytesMax, pauseMsMax, pauseWaitMsMax } from './limits.ts';
@@ -136,7 +136,7 @@ export const openHttps = (
           method,
           path,
           headers: { ...headers, host: authority, 'content-length': length },
-          createConnection: () => socket,
+          createConnection: overConnection(socket),
         }).on('error', () => undefined);
         const answered = once(outgoing, 'response');
         // A host may answer before it has the whole body, to refuse it or to say that it is ready.

@@ -7,7 +7,7 @@ import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { type ErrorCode, ShoalError } from '../../../proto/error.ts';
 import { deadline } from '../../base/deadline.ts';
-import { request } from '../../base/node-http.ts';
+import { overConnection, request } from '../../base/node-http.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import { type HttpsAnswer, type HttpsRequest, openHttps, readText } from '../remote/https.ts';
 import { logoutTimeoutMs } from '../remote/limits.ts';
@@ -166,7 +166,7 @@ export const openXenApi = (runtime: Runtime, settings: HttpsSettings): XenApi =>
             method: 'CONNECT',
             path,
             headers,
-            createConnection: () => socket,
+            createConnection: overConnection(socket),
           }).end();
           const [answer, , head] = (await once(outgoing, 'connect')) as [IncomingMessage, Duplex, Buffer];
           https.obeyPause(answer);

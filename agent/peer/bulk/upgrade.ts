@@ -1,6 +1,6 @@
 /** A connection of the bulk channel that stops being HTTP (RFC 9110, 7.8): both ends of it. */
 import type { Socket } from 'node:net';
-import { request } from '../../base/node-http.ts';
+import { overConnection, request } from '../../base/node-http.ts';
 import { bulkServerIdleMs, dialTimeoutMs } from '../limits.ts';
 
 /** Resolves when the other side speaks the protocol, in which this one has the first word. Else the socket is closed. */
@@ -13,7 +13,7 @@ export const askUpgrade = (socket: Socket, protocol: string): Promise<Socket> =>
       reject(error);
     };
     const timer = setTimeout(() => fail(new Error(`no answer within ${dialTimeoutMs} ms`)), dialTimeoutMs);
-    request({ createConnection: () => socket, headers })
+    request({ createConnection: overConnection(socket), headers })
       .on('error', fail)
       .on('response', ({ statusCode }) => fail(new Error(`it answers ${statusCode} to ${protocol}`)))
       .on('upgrade', () => {
