@@ -7,6 +7,9 @@ import { specOf } from '../conform/hypervisor.ts';
 import { until } from '../until.ts';
 import { machinesDirectory, openDriver } from './real-qemu.ts';
 
+/** The kernel starts it from the first vCPU that runs, and so in that one's group. */
+const kvmWorker = 'kvm-nx-lpage-re';
+
 export const read = (...path) => readFileSync(join(...path), 'utf8').trim();
 
 /** The folder of the group of a process or thread. */
@@ -47,7 +50,9 @@ export const assertLimited = (t, folder) => {
   const vcpus = ['vcpu0', 'vcpu1'].map((name) => join(group, name));
   for (const vcpu of vcpus) {
     t.is(bandwidthOf(vcpu), '15000 50000');
-    t.regex(read(vcpu, isV2 ? 'cgroup.threads' : 'tasks'), /^\d+$/, 'it holds one thread');
+    const threads = read(vcpu, isV2 ? 'cgroup.threads' : 'tasks').match(/\d+/g) ?? [];
+    const names = threads.map((thread) => read('/proc', thread, 'comm'));
+    t.is(names.filter((name) => name !== kvmWorker).length, 1, `it holds one thread: ${names}`);
   }
   t.true(readdirSync(`/proc/${pid}/task`).length > vcpus.length);
   return group;
