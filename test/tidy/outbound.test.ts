@@ -5,6 +5,7 @@ import { sourceFiles } from './floors.ts';
 /** The agent's HTTP clients outside `agent/outbound/`, and why they cannot use it. */
 const exceptions = {
   'agent/base/node-http.ts': 'only loads the module, and its users are checked',
+  'agent/hypervisor/esx/vim.ts': "opens a console's WebSocket on a socket of remote/https.ts",
   'agent/hypervisor/remote/https.ts': 'pins a fingerprint, and hands its socket to other protocols',
   'agent/hypervisor/xenserver/xen-api.ts': "asks for a console's tunnel on such a socket",
   'agent/peer/bulk/bulk-client.ts': "calls other hosts, on sockets that are pinned to the hosts' keys",
