@@ -8,8 +8,9 @@ import { getBuiltinModule } from 'node:process';
 export const { createServer, request, STATUS_CODES } = getBuiltinModule('node:http');
 
 /**
- * The `createConnection` of a request over a new, verified TLS connection. Node takes unread bytes for a stale answer on a
- * pooled socket, and fails the request with "socket hang up". Here they are the session tickets that follow a handshake.
+ * The `createConnection` of a request over a new, verified TLS connection. Node fails a request with "socket hang up"
+ * if its socket has unread bytes, which on a pooled socket would be a stale answer. On a new one they are the server's
+ * session tickets, so this turns the check off. Node has no public option for that.
  */
 export const overConnection = (socket: Socket) => (): Socket => {
   const { _handle: handle } = socket as Socket & { readonly _handle: { hasPendingRead(): boolean } | null };

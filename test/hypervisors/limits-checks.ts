@@ -7,7 +7,7 @@ import { specOf } from '../conform/hypervisor.ts';
 import { until } from '../until.ts';
 import { machinesDirectory, openDriver } from './real-qemu.ts';
 
-/** The kernel starts it from the first vCPU that runs, and so in that one's group. */
+/** KVM's worker for huge pages. It can inherit the cgroup of the first vCPU that runs. */
 const kvmWorker = 'kvm-nx-lpage-re';
 
 export const read = (...path) => readFileSync(join(...path), 'utf8').trim();

@@ -79,7 +79,7 @@ export const flavorOf = ({ name, vcpus, ram, disk, swap, extra_specs, [ephemeral
   extra_specs: { ...extra_specs, ...(extra_specs['shoal:root_disk'] && { 'shoal:root_disk': any }) },
 });
 
-/** The flavor that a server shows after a conversion, and after a restore. A root volume has no bearing on it. */
+/** The flavor that a server shows after a conversion, and after a restore. One that boots from a volume keeps its flavor. */
 export const replicatedFlavorOf = ({ image, flavor }) =>
   image && flavor.extra_specs['shoal:root_disk']
     ? { ...flavor, extra_specs: { ...flavor.extra_specs, 'shoal:root_disk': 'replicated' } }
