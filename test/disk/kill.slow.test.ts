@@ -81,14 +81,15 @@ qemuTest('disks: a log leaves a host that is drained before the layout settles',
 skipIf(test.serial, lacking('qemu-utils') || (!canMount && 'it cannot mount'))(
   'disks: a full host refuses writes with ENOSPC, says so, and resumes when a disk is deleted',
   async (t) => {
-    // Chunks leave 1 GiB free, so about 85 MiB are usable. A flushed stream needs room for its log and its packs at once.
-    await using disk = await diskOf(1024 + 160);
+    // Chunks leave 1 GiB free, and a flushed stream needs room for its log and its packs at once. Free space is measured
+    // once a second, so one more segment of 32 MiB may be packed than fits. The deleted disk must make up for that too.
+    await using disk = await diskOf(1024 + 256);
     await using cluster = await startAgents(1, disk.path);
     const [a] = cluster.agents;
     const io = (uri, command) =>
       runProgram('qemu-io', '-f', 'raw', '-c', command, uri).catch(({ stdout }) => stdout);
     for (const id of ['other', 'd']) await a.call('create', { id, projectId: 'p', sizeBytes: GiB });
-    t.is(await io(await a.attach('other'), 'write -q -P 1 0 48M'), '');
+    t.is(await io(await a.attach('other'), 'write -q -P 1 0 112M'), '');
     await a.call('release', 'other');
     const uri = await a.attach('d');
     let written = 0;
