@@ -34,9 +34,11 @@ const roundsMax = 12;
 const faultsMs = 30_000;
 /** Idle worker threads end after 20 s, and free pages go back to the kernel after 15 s. */
 const restMs = 25_000;
+/** A round takes over two minutes on idle cores, and eight beside other files. */
+const roundMsMax = 20 * minuteMs;
 
 skipIf(test.serial, missing)('an agent that is never restarted stops growing', async (t) => {
-  t.timeout(60 * minuteMs);
+  t.timeout(roundMsMax);
   await using cleanup = new AsyncDisposableStack();
   const directory = mkdtempSync(join(tmpdir(), 'shoal-leaks-'));
   cleanup.defer(() => rmSync(directory, { recursive: true, force: true }));
@@ -52,6 +54,7 @@ skipIf(test.serial, missing)('an agent that is never restarted stops growing', a
     );
 
   while (growing().length > 0 && held.length < roundsMax) {
+    t.timeout(roundMsMax);
     const round = await runRound(rig, workloads, {
       seconds: faultsMs / 1_000,
       least: { put: 300 },
