@@ -81,8 +81,8 @@ qemuTest('disks: a log leaves a host that is drained before the layout settles',
 skipIf(test.serial, lacking('qemu-utils') || (!canMount && 'it cannot mount'))(
   'disks: a full host refuses writes with ENOSPC, says so, and resumes when a disk is deleted',
   async (t) => {
-    // Chunks leave 1 GiB free, and a flushed stream needs room for its log and its packs at once. Free space is measured
-    // once a second, so one more segment of 32 MiB may be packed than fits. The deleted disk must make up for that too.
+    // Chunks leave 1 GiB free, but can overshoot that, because free space is measured only once a second.
+    // So deleting `other` must free the overshoot, and 32 MiB each for the stuck log segment and its packs.
     await using disk = await diskOf(1024 + 256);
     await using cluster = await startAgents(1, disk.path);
     const [a] = cluster.agents;
