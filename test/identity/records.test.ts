@@ -2,6 +2,7 @@ import test from 'ava';
 import { openNamed } from '../../agent/identity/named.ts';
 import type { GroupRow } from '../../agent/identity/records.ts';
 import { ShoalError } from '../../proto/error.ts';
+import { adminProjectId } from '../../proto/rest/identity/staff-roles.ts';
 import { identityRoutes } from '../../proto/rest/identity.ts';
 import { fakeRuntime } from '../fake/http.ts';
 import { fakeTables } from '../fake/tables.ts';
@@ -206,9 +207,10 @@ test('project: lists come in pages where they are asked for so, whatever goes be
     path = links.next?.slice(`${host.url}/identity`.length) ?? null;
   }
   t.deepEqual(seen, wanted);
-  const [first = '', second = ''] = wanted;
-  if (first !== second) await asAdmin('DELETE', `/v3/projects/${second}`);
-  t.deepEqual((await get(`/v3/projects?${query}&marker=${second}`)).ids, wanted.slice(2));
+  // The token would go with the admin project.
+  const gone = wanted[1] === adminProjectId ? 2 : 1;
+  t.is((await asAdmin('DELETE', `/v3/projects/${wanted[gone]}`)).status, 204);
+  t.deepEqual((await get(`/v3/projects?${query}&marker=${wanted[gone]}`)).ids, wanted.slice(gone + 1));
   for (const limit of ['0', '-1', 'many'])
     t.is((await host.call('GET', `/v3/projects?limit=${limit}`, { token: admin })).status, 400, limit);
 });
