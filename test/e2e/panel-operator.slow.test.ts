@@ -196,10 +196,17 @@ test('an S3 target refuses wrong credentials, and its run shows progress and sto
     'Access key': accessKeyId,
     'Secret key': secretAccessKey,
   });
+  const dismissWarning = async () => {
+    await see(page.getByRole('dialog'), 'The credentials are an S3 key of this cloud');
+    await click(page, 'Done');
+  };
+  await dismissWarning();
+  await openRow(page, 'backup-targets', 'offsite');
   await see(page, 's3://vault/shoal');
   await choose(page, null, 'Change credentials');
   t.truthy(await tryDialog(page, { 'Access key': accessKeyId, 'Secret key': 'wrong' }));
   await finishDialog(page, { 'Secret key': secretAccessKey });
+  await dismissWarning();
   await submit(page, 'Edit', { 'Bandwidth limit': '64K' });
   await click(page, 'Back up now');
   await see(page.getByRole('status'), /Sending the/);
