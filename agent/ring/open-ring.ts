@@ -200,7 +200,8 @@ export const openRing = (world: RingWorld, options: RingOptions = {}): OwnRing =
   let hostInMaintenance = (): HostId | undefined => undefined;
   const plan = planner(
     {
-      ...{ runtime, log, self, members, roster, index, wishes, isRostered, isReachable, agree: chain.agree },
+      ...{ runtime, log, self, members, roster, index, wishes, isRostered, wasRostered, isReachable },
+      agree: chain.agree,
       history: () => keeper.history,
       mayGrow: () => formats.has('partitionGrowth'),
       mayRetain: () => formats.has('retainedReplicas'),

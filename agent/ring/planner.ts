@@ -33,6 +33,7 @@ export interface PlannerWorld {
   maySpreadVoters(): boolean;
   hostInMaintenance(): HostId | undefined;
   isRostered(host: HostId): boolean;
+  wasRostered(host: HostId): boolean;
   isReachable(host: HostId): boolean;
   agree(previous: Layout, next: Layout, signal: AbortSignal): Promise<Layout>;
   agreed(layout: Layout): Promise<void>;
@@ -67,6 +68,10 @@ export const planner = (world: PlannerWorld, settings: RingSettings) => {
     return nowMs - sinceMs;
   };
 
+  /** A layout can arrive before the admission of its new members. The wait ends, because a roster forgets old removals. */
+  const isAdmissionAwaited = (host: HostId): boolean =>
+    !world.wasRostered(host) && silentForMs(host) < settings.deadRemoveMs;
+
   const hostsOf = (newest: Layout): PlanHost[] => {
     const ids = new Set([self, ...roster.list().map(({ hostId }) => hostId), ...hostIdsOf(newest)]);
     for (const host of silentSinceMs.keys()) if (!ids.has(host)) silentSinceMs.delete(host);
@@ -75,7 +80,7 @@ export const planner = (world: PlannerWorld, settings: RingSettings) => {
       const isOver = roster.isOver?.(hostId) ?? false;
       return {
         hostId,
-        isRostered: isRostered(hostId),
+        isRostered: isRostered(hostId) || isAdmissionAwaited(hostId),
         isOver,
         isInMaintenance: hostId === world.hostInMaintenance(),
         ...seen.of(hostId),

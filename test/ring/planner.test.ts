@@ -22,8 +22,8 @@ const newest = layoutAfter(
 const line = acceptorsOf(newest);
 const progress = { ack: {}, sync: {}, syncAck: {} };
 
-const open = (self, held = { replicas: { value: 2 } }, agree = () => new Promise(() => {})) => {
-  const [members, roster, proposedAtMs] = [testMembers(self, line), fakeRoster(line), []];
+const open = (self, held = { replicas: { value: 2 } }, agree = () => new Promise(() => {}), known = line) => {
+  const [members, roster, proposedAtMs] = [testMembers(self, line), fakeRoster(known), []];
   const clock = { nowMs: 0, monotonicMs: () => clock.nowMs, wallMs: () => 0 };
   const world = {
     self,
@@ -39,6 +39,7 @@ const open = (self, held = { replicas: { value: 2 } }, agree = () => new Promise
     maySpreadVoters: () => true,
     hostInMaintenance() {},
     isRostered: roster.has,
+    wasRostered: roster.hasHad,
     isReachable: members.isReachable,
     agree: () => proposedAtMs.push(clock.nowMs) && agree(),
   };
@@ -100,6 +101,18 @@ test('suspicion does not interrupt the time to join, and a host without a card i
   t.is(planNext(newest).draft, undefined);
   clock.nowMs++;
   t.is(planNext(newest).draft.reason, `joined: ${hostId(3)}`);
+});
+
+test('a member whose admission is not known yet stays as long as a dead one, and a removed one goes at once', (t) => {
+  const [lagging, informed] = [open(line[0], {}, undefined, line.slice(0, 2)), open(line[0], {})];
+  informed.roster.remove(line[2]);
+  const removal = `removed: ${line[2]}`;
+  t.is(informed.planNext(newest).draft.reason, removal);
+  const reasons = [0, defaultSettings.deadRemoveMs - 1, defaultSettings.deadRemoveMs].map((nowMs) => {
+    lagging.clock.nowMs = nowMs;
+    return lagging.planNext(newest).draft?.reason;
+  });
+  t.deepEqual(reasons, [undefined, undefined, removal]);
 });
 
 test('the fullest host decides whether partitions are placed at once, in steps, or not at all', (t) => {
