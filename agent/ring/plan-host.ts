@@ -3,6 +3,7 @@ import type { HostId } from '../../proto/ids.ts';
 
 export interface PlanHost {
   readonly hostId: HostId;
+  /** Also true of a member whose admission has not reached this host yet. */
   readonly isRostered: boolean;
   /** Its time on the roster has run out: it leaves as one that is drained, for it is needed until then. */
   readonly isOver?: boolean;

@@ -68,7 +68,10 @@ export const planner = (world: PlannerWorld, settings: RingSettings) => {
     return nowMs - sinceMs;
   };
 
-  /** A layout can arrive before the admission of its new members. The wait ends, because a roster forgets old removals. */
+  /**
+   * A member that this host's roster has never listed has probably just joined. It may also have been removed so long ago
+   * that the roster has forgotten it, so the wait has a limit.
+   */
   const isAdmissionAwaited = (host: HostId): boolean =>
     !world.wasRostered(host) && silentForMs(host) < settings.deadRemoveMs;
 
