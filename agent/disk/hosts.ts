@@ -21,7 +21,7 @@ export const openHosts = ({
 }: {
   readonly ring: OwnRing;
   readonly members: Members;
-  readonly roster: Pick<Roster, 'has' | 'list'>;
+  readonly roster: Pick<Roster, 'list' | 'removed'>;
 }): AgentHosts => {
   const { self } = ring;
   let newest = { version: -1, zones: new Map<HostId, string>(), caps: { perZone: 1, perRack: 1 } };
@@ -58,7 +58,8 @@ export const openHosts = ({
     areFull: derived(members, () => areChunkDisksFull(members)),
     all: () => roster.list().map(({ hostId }) => hostId),
     isReachable: (host) => host === self || members.isReachable(host),
-    isRemoved: (host) => !roster.has(host),
+    removed: () => roster.removed(),
+    isRemoved: (host) => roster.removed().includes(host),
     placement(diskId) {
       const partition = ring.partitionOf(diskId);
       const set = ring.ownerSets(partition).at(-1);

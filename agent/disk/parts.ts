@@ -26,7 +26,7 @@ export interface Hosts {
   isReachable(host: HostId): boolean;
   /** Out of the newest layout. A drained host that keeps its replica is not. */
   isLeaving(host: HostId): boolean;
-  /** Off the roster, so it will never answer again. */
+  /** Taken off the roster, so it will never answer again. A host whose admission has not arrived here is not. */
   isRemoved(host: HostId): boolean;
   /** So many are down to their reserve that disks take no writes. */
   areFull(): boolean;
@@ -36,6 +36,7 @@ export interface Hosts {
 
 /** As the agent sees them. */
 export interface AgentHosts extends Hosts {
+  removed(): readonly HostId[];
   /** While this stays the same, so do the placement of every disk, the spread, and which hosts are reachable or leaving. */
   placementBasis(): string;
 }

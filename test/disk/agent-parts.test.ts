@@ -99,10 +99,10 @@ test('relay: long appends take the bulk channel, and are refused with a wrong po
 
 test('view: a process sees the hosts as its agent does, and can start no log of a disk that it lacks', (t) => {
   const is = (name) => (host) => host === name;
-  const all = ['up', 'down', 'leaving', 'removed'];
+  const all = ['up', 'down', 'leaving', 'removed', 'unheard-of'];
   const view = openViews({
-    all: () => all,
-    isRemoved: is('removed'),
+    all: () => ['up', 'down', 'leaving'],
+    removed: () => ['removed'],
     isLeaving: is('leaving'),
     spread() {},
     isReachable: (host) => host !== 'down',
@@ -111,8 +111,10 @@ test('view: a process sees the hosts as its agent does, and can start no log of 
   })([], {});
   const hosts = hostsOf(() => view);
   t.deepEqual(all.filter(hosts.isReachable), ['up', 'leaving']);
-  t.deepEqual(all.filter(hosts.isLeaving), ['leaving', 'removed']);
+  t.deepEqual(all.filter(hosts.isLeaving), ['leaving', 'removed', 'unheard-of']);
   t.deepEqual([all.filter(hosts.isRemoved), hosts.areFull(), hosts.leads('key')], [['removed'], true, false]);
+  const underOlderAgent = hostsOf(() => ({ ...view, removed: undefined }));
+  t.deepEqual(all.filter(underOlderAgent.isRemoved), ['removed', 'unheard-of']);
   t.deepEqual(hosts.placement('d'), { others: [], copies: 1, quorum: 2 });
 });
 

@@ -105,7 +105,7 @@ test('view: a disk is placed again only when the layout, or the state or zone of
     { identify: () => ({ protocol: protocolVersion }), attach() {}, view: () => void counts.views++ },
   );
   const saved = diskIds.map((diskId) => ({ request: { diskId } }));
-  const hosts = openHosts({ ring, members, roster: { has: () => true, list: members.list } });
+  const hosts = openHosts({ ring, members, roster: { removed: () => [], list: members.list } });
   const supervisor = superviseSlot(
     {
       runtime: { ...runtime, timers: { after: () => () => {} } },

@@ -2,15 +2,18 @@
 import test from 'ava';
 import { gate } from '../../agent/chunk/pacing/gate.ts';
 import { openCipher } from '../../agent/disk/cipher.ts';
+import { openHosts } from '../../agent/disk/hosts.ts';
 import { cutsMax, defaultDiskSettings, leafBlocks, tornTailWaitMs } from '../../agent/disk/limits.ts';
 import { openOverlay } from '../../agent/disk/log/overlay.ts';
 import { recoverLog } from '../../agent/disk/log/recover.ts';
 import { openSegmentWriter } from '../../agent/disk/log/segment-writer.ts';
 import { blockBytes } from '../../agent/disk/port.ts';
+import { hostsOf, openViews } from '../../agent/disk/process/view.ts';
 import { openRecords } from '../../agent/disk/record.ts';
 import { fail, hang, outcomeOf, range, runtime, signal, timed } from '../chunk/virtual-runtime.ts';
 import { useVirtualTime } from '../fake/steady-time.ts';
 import { fakeTables } from '../fake/tables.ts';
+import { fakeRoster } from '../membership/fake-network.ts';
 
 useVirtualTime(test);
 
@@ -114,6 +117,24 @@ test('recovery: too few copies leave the log as it is, and the first segment nam
   const { segments } = await parts.records.get('d');
   t.deepEqual([segments.map(({ waitsFor }) => waitsFor), dropped], [[['b', 'c'], undefined], []]);
 });
+
+for (const [where, seen] of [
+  ['the agent', (hosts) => hosts],
+  ['a disk process', (hosts) => hostsOf(() => openViews(hosts)([], {}))],
+])
+  test(`recovery: ${where} waits for hosts whose admission has not arrived, until they are removed`, async (t) => {
+    const { recover, parts } = open([short, silent, silent]);
+    const roster = fakeRoster(['a']);
+    const ring = { self: 'a', newest: 1, describe: () => ({ members: [], replicas: 3 }), onChange() {} };
+    const members = { list: () => [], isReachable: () => false, onChange() {} };
+    parts.hosts = seen(openHosts({ ring, members, roster }));
+    await t.throwsAsync(recover, { code: 'QUORUM_MISSED' });
+    for (const host of ['b', 'c']) {
+      roster.add(host);
+      roster.remove(host);
+    }
+    t.deepEqual(await recover(), [1]);
+  });
 
 test('recovery: on a full cluster each segment is committed and dropped before the next is stored', async (t) => {
   const { recover, parts, dropped } = open([whole, whole, whole], [[1], [2]]);

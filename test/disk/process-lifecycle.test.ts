@@ -58,6 +58,7 @@ const openAgent = async (t, diskIds, handlers = {}, launcher = {}) => {
       spread() {},
       areFull() {},
       placement() {},
+      removed: () => [],
       placementBasis: () => '',
     },
     chunks: { placement() {} },

@@ -114,6 +114,7 @@ export const startRig = async (count = 3, settings = {}, chunkSettings = {}, thr
             all: () => ids,
             isReachable,
             isLeaving: (other) => faults.leaving.has(other),
+            removed: () => [],
             isRemoved: () => false,
             spread() {},
             areFull: () => faults.isKnownFull,

@@ -7,7 +7,7 @@ test('a view shares its lists with the last, but has a host as soon as the roste
   const viewOf = openViews({
     self: 'a',
     all: () => roster,
-    isRemoved: () => false,
+    removed: () => [],
     isReachable: (host) => host !== down,
     isLeaving: () => false,
     spread() {},
@@ -17,7 +17,7 @@ test('a view shares its lists with the last, but has a host as soon as the roste
   const view = () => viewOf([], {});
   t.is(view().unreachable, view().unreachable);
   roster.push('c');
-  t.false(hostsOf(view).isRemoved('c'));
+  t.true(hostsOf(view).isReachable('c'));
   down = 'b';
   t.deepEqual(view().unreachable, ['b']);
 });

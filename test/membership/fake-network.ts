@@ -128,6 +128,7 @@ export const fakeRoster = (hosts: readonly HostId[], once: readonly HostId[] = h
       [...held].map((hostId) => ({ hostId, name: `rostered ${hostId.slice(-2)}`, ...renamed.get(hostId) })),
     has: (host: HostId) => held.has(host),
     hasHad: (host: HostId) => had.has(host),
+    removed: () => [...had.difference(held)],
     everyone: (): readonly HostId[] => [...had],
     isOver: (host: HostId) => over.has(host),
     onChange(listener: () => void) {

@@ -56,6 +56,7 @@ test('roster: hosts come and go by votes, and all come to the same', async (t) =
   for (const man of [a, b, c]) t.is(names(man), '1 2');
   t.false(a.roster.has(c.self));
   t.true(a.roster.hasHad(c.self));
+  t.deepEqual(a.roster.removed(), [c.self]);
   t.deepEqual(a.roster.position(), c.roster.position());
   t.deepEqual(a.roster.state().voters, [a.self, b.self]);
 });

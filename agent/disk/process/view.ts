@@ -10,6 +10,8 @@ type Placement = ReturnType<Hosts['placement']>;
 export interface View {
   readonly self: HostId;
   readonly roster: readonly HostId[];
+  /** Undefined from an agent of a release before 0.12.0. */
+  readonly removed?: readonly HostId[];
   readonly unreachable: readonly HostId[];
   readonly leaving: readonly HostId[];
   readonly spread?: Spread | undefined;
@@ -39,8 +41,8 @@ export const openViews = (hosts: AgentHosts): ViewOf => {
   };
   let seen: { readonly basis: string; readonly states: HostStates } | undefined;
   const statesOf = (): HostStates => {
-    // The roster is never cached: a host that the view lacks counts as removed, and its copies as lost.
-    const roster = hosts.all().filter((host) => !hosts.isRemoved(host));
+    // The roster can change while the basis does not.
+    const roster = hosts.all();
     const basis = hosts.placementBasis();
     if (seen?.basis !== basis || !isDeepStrictEqual(seen.states.roster, roster)) {
       const unreachable = roster.filter((host) => !hosts.isReachable(host));
@@ -52,6 +54,7 @@ export const openViews = (hosts: AgentHosts): ViewOf => {
   return (diskIds, rest) => ({
     self: hosts.self,
     ...statesOf(),
+    removed: hosts.removed(),
     areFull: hosts.areFull(),
     placements: placementsOf(diskIds),
     ...rest,
@@ -74,15 +77,15 @@ export const hostsOf = (view: () => View): Hosts => {
     if (indexed.view !== view()) indexed = indexOf(view());
     return indexed;
   };
-  const isRemoved = (host: HostId): boolean => !index().roster.has(host);
+  const isRostered = (host: HostId): boolean => index().roster.has(host);
   return {
     self: view().self,
-    isRemoved,
+    isRemoved: (host) => view().removed?.includes(host) ?? !isRostered(host),
     areFull: () => view().areFull,
     all: () => view().roster,
     spread: () => view().spread,
-    isReachable: (host) => !isRemoved(host) && !index().unreachable.has(host),
-    isLeaving: (host) => isRemoved(host) || view().leaving.includes(host),
+    isReachable: (host) => isRostered(host) && !index().unreachable.has(host),
+    isLeaving: (host) => !isRostered(host) || view().leaving.includes(host),
     placement: (diskId) => index().placements.get(diskId) ?? nowhere,
     // Periodic work on other hosts' disks is the agent's.
     leads: () => false,

@@ -51,6 +51,8 @@ export interface Roster {
   has(hostId: HostId): boolean;
   /** Is it on the roster, or was it once? The last 512 changes at least are remembered. */
   hasHad(hostId: HostId): boolean;
+  /** Those that it has had and has no more, as far as they are remembered. */
+  removed(): readonly HostId[];
   list(): readonly RosterMember[];
   /** After each change, with the steps that are new: none where a host's time has run out. Returns its own cancellation. */
   onChange(listener: (fresh: readonly RosterStep[]) => void): () => void;
@@ -215,6 +217,10 @@ export const openRoster = async (
     position: () => ({ version: state.version, digest: state.digest }),
     has: (hostId) => isIn(state.members.get(hostId)),
     hasHad: (hostId) => state.members.has(hostId) || steps.some(({ change }) => change.hostId === hostId),
+    removed: () =>
+      [
+        ...new Set(state.members.keys()).union(new Set(steps.map(({ change }) => change.hostId as HostId))),
+      ].filter((hostId) => !isIn(state.members.get(hostId))),
     list: () => [...state.members.values()].filter(isIn),
     isOver(hostId) {
       const member = state.members.get(hostId);
