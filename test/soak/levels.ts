@@ -1,5 +1,5 @@
 /** What must return to its level when all that the soak has created is deleted, and how closely. */
-import { minuteMs } from '../../proto/units.ts';
+import { collectAgeMs, collectEveryMs } from '../../agent/table/limits.ts';
 
 export interface Sample {
   readonly atMs: number;
@@ -17,8 +17,8 @@ interface Gauge {
   readonly unit?: string;
   /** The level is that of the first rest from this time on. Default: that of the empty cloud. */
   readonly warmUpMs?: number;
-  /** It rises for a while and then falls in steps, and deleting everything adds to it. So the last rest is compared with the peak of the warm-up. */
-  readonly isBacklog?: true;
+  /** It is judged only if the run goes on for so long after its first rest. */
+  readonly needsMs?: number;
   /** A host may end with `times` the highest host's level, plus `slack`. */
   readonly times?: number;
   readonly slack?: number;
@@ -26,13 +26,24 @@ interface Gauge {
   readonly hint?: string;
 }
 
+/** A deleted register waits one period to be noted, then its age, and one more period if it misses a look. The third is for faults. */
+export const overdueMs = collectAgeMs + 3 * collectEveryMs;
+
+/** For one host. Given all its deleted rows, it counts those that it was also given `overdueMs` ago. */
+export const overdueCounter = () => {
+  let since = new Map<string, number>();
+  return (deleted: readonly string[], nowMs: number): number => {
+    since = new Map(deleted.map((row) => [row, since.get(row) ?? nowMs]));
+    return [...since.values()].filter((atMs) => nowMs - atMs >= overdueMs).length;
+  };
+};
+
 export const gauges: Record<string, Gauge> = {
   memory: { title: 'Agent memory', unit: 'MiB', warmUpMs: 0, times: 1.5 },
   files: { title: 'Open files', warmUpMs: 0, slack: 20 },
   // First use creates some 30 for good, such as the default security group and the hosts' leases.
   rows: { title: 'Live rows', slack: 50 },
-  // They are kept for an hour, and collected every ten minutes.
-  tombstones: { title: 'Deleted rows', warmUpMs: 70 * minuteMs, isBacklog: true, times: 1.3 },
+  overdue: { title: 'Overdue deleted rows', needsMs: overdueMs },
   chunks: {
     title: 'Chunks on disk',
     unit: 'MiB',
@@ -51,15 +62,15 @@ export type Level = ReturnType<typeof judgeLevels>[number];
 
 /** Judges the last sample. Guests move between hosts, so the highest host is compared with the highest. */
 export const judgeLevels = (samples: readonly Sample[]) =>
-  Object.entries(gauges).map(([name, { title, warmUpMs, isBacklog, times = 1, slack = 0 }]) => {
+  Object.entries(gauges).map(([name, { title, warmUpMs, needsMs, times = 1, slack = 0 }]) => {
     // Only a rest that a round has followed can show growth.
     const rests = samples.filter(({ phase }) => phase === 'rest').slice(0, -1);
     const base = warmUpMs === undefined ? samples[0] : rests.find(({ atMs }) => atMs >= warmUpMs);
-    const lastRest = isBacklog && samples.findLast(({ phase }) => phase === 'rest');
-    const end = Math.max(...(lastRest || samples.at(-1)).hosts[name]);
-    if (!base) return { name, title, end, verdict: 'not judged' as const };
-    const bases = isBacklog ? rests.filter(({ atMs }) => atMs <= base.atMs) : [base];
-    const level = Math.max(...bases.flatMap(({ hosts }) => hosts[name]));
+    const last = samples.at(-1);
+    const end = Math.max(...last.hosts[name]);
+    const isLongEnough = !needsMs || rests.some(({ atMs }) => last.atMs - atMs >= needsMs);
+    if (!base || !isLongEnough) return { name, title, end, verdict: 'not judged' as const };
+    const level = Math.max(...base.hosts[name]);
     const limit = level * times + slack;
     return {
       name,

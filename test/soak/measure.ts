@@ -10,6 +10,7 @@ import { allPids, argumentsOf, namespaceInodeOf } from '../../agent/fabric/syste
 import { openKeyValue } from '../../agent/store/lmdb-key-value.ts';
 import { sub } from '../../agent/store/namespace.ts';
 import { afterPrefix, groupsPrefix, rowsPrefix } from '../../agent/table/storage/keys.ts';
+import { isLive, readableRow } from '../../agent/table/storage/row.ts';
 import { listGroups } from '../../agent/table/storage/row-store.ts';
 import { KiB } from '../../proto/units.ts';
 import type { AgentHost } from '../agents/host.ts';
@@ -47,10 +48,14 @@ const countRows = async (host: AgentHost, directory: string) => {
     for (const { record } of listGroups(tables, groupsPrefix, 2 ** 30))
       if (record.rows > 0) byTable[record.table] = (byTable[record.table] ?? 0) + record.rows;
     const from = rowsPrefix(0).subarray(0, 1);
-    const rows = sum(Object.values(byTable));
+    const deleted: string[] = [];
+    for (const { key, value } of tables.range({ from, to: afterPrefix(from) })) {
+      const row = readableRow(value);
+      if (row && !isLive(row.state)) deleted.push(Buffer.concat([key, value]).toString('base64'));
+    }
     return {
       rows: sum(Object.entries(byTable).map(([table, count]) => (historyTables.test(table) ? 0 : count))),
-      tombstones: Array.from(tables.range({ from, to: afterPrefix(from) }), () => 1).length - rows,
+      deleted,
       byTable,
     };
   } finally {

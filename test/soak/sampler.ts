@@ -3,7 +3,7 @@ import { appendFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { hourMs } from '../../proto/units.ts';
 import type { Rig } from '../chaos/rig.ts';
-import { gauges, type Sample } from './levels.ts';
+import { gauges, overdueCounter, type Sample } from './levels.ts';
 import { measureCpu, measureHost } from './measure.ts';
 import type { Result } from './result.ts';
 
@@ -12,11 +12,19 @@ const intervalMsMin = 15_000;
 
 export const startSampler = ({ town, history, directory, check }: Rig, result: Result, save: () => void) => {
   let before = measureCpu();
+  const countOverdue = town.hosts.map(() => overdueCounter());
   let queue = Promise.resolve();
   const measure = async (phase: Sample['phase']): Promise<void> => {
     const values = [];
-    for (const host of town.hosts)
-      values.push(await measureHost(host, phase === 'load' ? undefined : join(directory, 'rows-copy')));
+    const scratch = phase === 'load' ? undefined : join(directory, 'rows-copy');
+    for (const [at, host] of town.hosts.entries()) {
+      const { deleted, ...measured } = await measureHost(host, scratch);
+      const counts = deleted && {
+        deleted: deleted.length,
+        overdue: countOverdue[at](deleted, history.nowMs()),
+      };
+      values.push({ ...measured, ...counts });
+    }
     const cpu = measureCpu();
     const rateOf = (total: string): number =>
       Math.max(0, cpu[total] - before[total]) / (cpu.atMs - before.atMs);

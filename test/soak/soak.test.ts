@@ -1,7 +1,7 @@
 /** The soak's verdicts, on made-up samples. */
 import test from 'ava';
 import { minuteMs } from '../../proto/units.ts';
-import { gauges, judgeLevels } from './levels.ts';
+import { gauges, judgeLevels, overdueCounter } from './levels.ts';
 import { parseOptions } from './options.ts';
 import { renderReport } from './report.ts';
 import { newResult, verdictOf } from './result.ts';
@@ -13,10 +13,10 @@ const sample = (minutes, phase, second = {}) => ({
   cores: 0.5,
   cpuPressure: 0.1,
 });
-const resultOf = ({ rest = {}, end = {}, lastRest = rest, minutes = [10, 80, 110], ...more } = {}) => {
+const resultOf = ({ rest = {}, end = {}, minutes = [10, 80, 110], ...more } = {}) => {
   const samples = [
     sample(0, 'empty'),
-    ...minutes.map((at) => sample(at, 'rest', at === minutes.at(-1) ? lastRest : rest)),
+    ...minutes.map((at) => sample(at, 'rest', rest)),
     sample(120, 'empty', end),
   ];
   return {
@@ -35,7 +35,7 @@ test('a run that ends at its levels passes', (t) => {
 
 test('any gauge that has doubled on one host fails the run', (t) => {
   for (const [name, { title }] of Object.entries(gauges)) {
-    const { status, text } = verdict({ lastRest: { [name]: 200 }, end: { [name]: 200 } });
+    const { status, text } = verdict({ end: { [name]: 200 } });
     t.is(status, 1);
     t.true(text.endsWith(`level: ${title.toLowerCase()}`));
   }
@@ -46,12 +46,15 @@ test('memory may warm up in the first round, but one link that stays is a leak',
   t.is(verdict({ rest: { links: 101 }, end: { links: 101 } }).status, 1);
 });
 
-test('the tombstones of the final deletion are no leak', (t) => {
-  t.is(verdict({ end: { tombstones: 200 } }).status, 0);
+test('a deleted row is overdue when it has stayed for 90 minutes, however many others come', (t) => {
+  const count = overdueCounter();
+  t.is(count(['stays', 'goes'], 0), 0);
+  t.is(count(['stays', 'new'], 89 * minuteMs), 0);
+  t.is(count(['stays', 'new', 'goes'], 90 * minuteMs), 1);
 });
 
-test('a run with no round after a warm-up says what it could not judge', (t) => {
-  t.regex(verdict({ minutes: [10, 80] }).text, /too short to judge deleted rows$/);
+test('a run that ends soon after its first rest says what it could not judge', (t) => {
+  t.regex(verdict({ minutes: [31, 80] }).text, /too short to judge overdue deleted rows$/);
 });
 
 test('an interrupted run is no pass, and has a report even without a sample', (t) => {
