@@ -26,7 +26,7 @@ export interface Hosts {
   isReachable(host: HostId): boolean;
   /** Out of the newest layout. A drained host that keeps its replica is not. */
   isLeaving(host: HostId): boolean;
-  /** Taken off the roster, so it will never answer again. A host whose admission has not arrived here is not. */
+  /** Taken off the roster, so it will never answer again. False for a host that this one has never heard of. */
   isRemoved(host: HostId): boolean;
   /** So many are down to their reserve that disks take no writes. */
   areFull(): boolean;

@@ -51,7 +51,7 @@ export interface Roster {
   has(hostId: HostId): boolean;
   /** Is it on the roster, or was it once? The last 512 changes at least are remembered. */
   hasHad(hostId: HostId): boolean;
-  /** Those that it has had and has no more, as far as they are remembered. */
+  /** Former members, as far back as `hasHad` remembers. */
   removed(): readonly HostId[];
   list(): readonly RosterMember[];
   /** After each change, with the steps that are new: none where a host's time has run out. Returns its own cancellation. */
