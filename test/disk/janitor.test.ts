@@ -1,7 +1,10 @@
 import test from 'ava';
+import { openHosts } from '../../agent/disk/hosts.ts';
 import { smallPackSlots } from '../../agent/disk/limits.ts';
 import { startJanitor } from '../../agent/disk/reclaim/janitor.ts';
+import { shards } from '../../agent/disk/record.ts';
 import { steadyClock, steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
+import { fakeRoster } from '../membership/fake-network.ts';
 import { memoryStore, runtime } from './memory-store.ts';
 
 useVirtualTime(test);
@@ -51,4 +54,35 @@ test('janitor: a small disk that has changed is surveyed again after a short res
   t.is(seen.surveys, 1);
   await steadyTimers.sleep(15 * surveyMs);
   t.is(seen.surveys, 2);
+});
+
+test('janitor: a writer on a host whose admission has not arrived is evicted only after its removal', async (t) => {
+  const sweepEveryMs = 1000;
+  const disk = memoryStore();
+  const holder = { hostId: 'new', exportId: 'e' };
+  let record = { ...disk.record, holder, epoch: 1, parents: [], segments: [], changes: 0, swept: 0 };
+  const roster = fakeRoster(['a']);
+  const ring = { self: 'a', newest: 1, describe: () => ({ members: [], replicas: 3 }), onChange() {} };
+  const members = { list: () => [], isReachable: () => false, onChange() {} };
+  const parts = {
+    runtime: { ...runtime, clock: steadyClock, timers: steadyTimers },
+    hosts: { ...openHosts({ ring, members, roster }), leads: (shard) => shard === shards[0] },
+    records: {
+      list: () => [record],
+      get: async () => record,
+      async change(_id, edit) {
+        record = edit(record);
+      },
+    },
+    store: { ...disk.store, inventory: { ...disk.store.inventory, list: () => [] } },
+    settings: { refreshEveryMs: sweepEveryMs, sweepEveryMs },
+    stopping: new AbortController().signal,
+  };
+  t.teardown(startJanitor(parts, () => []).stop);
+  await steadyTimers.sleep(3 * sweepEveryMs);
+  t.is(record.holder, holder);
+  roster.add('new');
+  roster.remove('new');
+  await steadyTimers.sleep(3 * sweepEveryMs);
+  t.is(record.holder, null);
 });
