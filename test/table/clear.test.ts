@@ -144,6 +144,28 @@ test.serial('clearing: a deleted register goes at its age, though no agent runs 
   t.true(all.hosts.every((host) => rowAt(host, 'r') === undefined));
 });
 
+for (const index of [0, 1, 2])
+  test.serial(`clearing: a deleted register goes in time, though owner ${index} loses its disk`, async (t) => {
+    const [collectAgeMs, collectEveryMs] = [6 * collectLateMs, collectLateMs];
+    const all = await cluster(t, {
+      collectAgeMs,
+      collectEveryMs,
+      compareEveryMs: collectEveryMs,
+      lookMs: splitLookMs,
+    });
+    const [things] = openAll(all);
+    await things.change('p', 'r', () => ({ size: 1 }));
+    await things.change('p', 'r', () => undefined);
+    await steadyTimers.sleep(collectAgeMs - collectEveryMs);
+    await all.kill(all.hosts[index]);
+    await all.restart(all.hosts[index], { emptyDisk: true });
+    await steadyTimers.sleep(collectEveryMs / 2);
+    const deleted = () => all.hosts.map((host) => keysOf(host, 'e'));
+    t.deepEqual(deleted(), [1, 1, 1]);
+    await steadyTimers.sleep(4 * collectEveryMs);
+    t.deepEqual(deleted(), [0, 0, 0]);
+  });
+
 test('clearing: a deletion waits for the owner that is away, and goes when it is back', async (t) => {
   const all = await cluster(t, quick);
   const things = openAll(all);

@@ -204,11 +204,15 @@ export const collector = (world: CollectorWorld, settings: CollectSettings = {})
     ring.isCurrent(partition) &&
     ring.newest === ring.oldest &&
     ring.owners(partition).every((owner) => owner === self || members.isReachable(owner));
-  const isDue = (partition: Partition): boolean =>
-    ring.isCurrent(partition) &&
-    world.leaders.of({ partition }) === self &&
-    (deleted.oldRound(partition) !== undefined ||
-      oldestTombstone(keyValue, partition, world.clock.wallMs() - ageMs) !== undefined);
+  const isDue = (partition: Partition): boolean => {
+    if (!ring.isCurrent(partition)) return false;
+    // A leader that is new or has lost its disk does not know the age of registers, so the others step in a period later.
+    if (world.leaders.of({ partition }) !== self) return deleted.oldRound(partition, everyMs) !== undefined;
+    return (
+      deleted.oldRound(partition) !== undefined ||
+      oldestTombstone(keyValue, partition, world.clock.wallMs() - ageMs) !== undefined
+    );
+  };
 
   const attempt = async (what: string, partition: Partition, work: () => Promise<void>): Promise<boolean> => {
     try {
