@@ -145,7 +145,7 @@ test.serial('clearing: a deleted register goes at its age, though no agent runs 
 });
 
 for (const index of [0, 1, 2])
-  test.serial(`clearing: a deleted register goes in time, though owner ${index} loses its disk`, async (t) => {
+  test.serial(`clearing: a deletion goes in time, though owner ${index} loses its disk`, async (t) => {
     const [collectAgeMs, collectEveryMs] = [6 * collectLateMs, collectLateMs];
     const all = await cluster(t, {
       collectAgeMs,
