@@ -200,6 +200,23 @@ test('chunk files: equal puts at once store one copy, and every one of them coun
   t.is((await files.space()).usedBytes, bytes.length);
 });
 
+test('chunk files: once the removals that were allowed are done, their chunks are gone', async (t) => {
+  await using disk = await folder();
+  const files = await disk.open();
+  const { id, bytes } = some();
+  await files.put(id, bytes);
+  const allowed = Promise.withResolvers();
+  const removal = files.remove(id, () => {
+    allowed.resolve();
+    return true;
+  });
+  await allowed.promise;
+  t.truthy(files.locate(id));
+  await files.removalsDone();
+  t.falsy(files.locate(id));
+  t.true(await removal);
+});
+
 test('chunk files: a removal asks under the lock, after the puts before it', async (t) => {
   await using disk = await folder();
   const files = await disk.open();

@@ -13,6 +13,8 @@ import { fail, range, runtime, signal, sleep, timed } from './virtual-runtime.ts
 
 useVirtualTime(test);
 
+const files = { removalsDone() {} };
+
 /** As host `a` sees it. Each partition lists its owners in version 1, 2 and so on. An id is its partition's number. */
 const ringOf = (...partitions) => ({
   self: 'a',
@@ -33,11 +35,23 @@ test('sync: it ends when enough owners of each older version have answered to me
   ]) {
     const [calls, down, newest] = [[], new Set(silent), partitions[0].split(' ').length];
     const compare = async (host, wanted) => calls.push(host + wanted) && down.delete(host) && fail('TIMEOUT');
-    const { sync } = chunkSyncer({ runtime, ring: { ...ringOf(...partitions), newest }, compare });
+    const { sync } = chunkSyncer({ runtime, ring: { ...ringOf(...partitions), newest }, files, compare });
     t.deepEqual(await timed(() => sync(newest, signal)), [undefined, (rounds - 1) * repairEveryMs]);
     t.is(calls.join(' '), Array(rounds).fill(asked).join(' '));
     await t.throwsAsync(sync(newest + 1, signal), { code: 'BAD_REQUEST' });
   }
+});
+
+test('sync: it compares only when the strays that were being removed are gone', async (t) => {
+  const steps = [];
+  const { sync } = chunkSyncer({
+    runtime,
+    ring: ringOf('bc ab'),
+    files: { removalsDone: () => sleep(10).then(() => steps.push('removed')) },
+    compare: (host) => steps.push(host),
+  });
+  await sync(2, signal);
+  t.deepEqual(steps, ['removed', 'b', 'c']);
 });
 
 test('sync: it fills its own gaps in pages, counts down, and queues what is lost instead of waiting for it', async (t) => {
@@ -45,6 +59,7 @@ test('sync: it fills its own gaps in pages, counts down, and queues what is lost
   const syncer = chunkSyncer({
     runtime,
     ring: ringOf('ab ba', 'ab bc'),
+    files,
     compare() {},
     gaps: () => ['1', ...Array(idsPerMessageMax).fill('0'), '00', '0'],
     queue: { add: (...entry) => queued.push(entry) },

@@ -188,6 +188,7 @@ test('sync: a new owner is not done until it has fetched a chunk that failed at 
   const syncer = chunkSyncer({
     runtime: { timers: steadyTimers, log: { info() {} } },
     ring: { self: 'new', newest: 2, partitionCount: 1, ownerSets: () => sets },
+    files: { removalsDone() {} },
     compare: (_host, _partitions, fetch) => fetch([id]),
     repair: { mend: async () => new Map([[id, outcomes.shift()]]) },
   });
@@ -254,6 +255,7 @@ test('sync: among many owners, only partitions whose owners or their order have 
   const compared = [];
   await chunkSyncer({
     ring: { self: 'self', newest: 2, partitionCount: 40, ownerSets },
+    files: { removalsDone() {} },
     compare: async (host) => compared.push(host),
   }).sync(2, new AbortController().signal);
   t.deepEqual(compared, ['h3', 'h7']);

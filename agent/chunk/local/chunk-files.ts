@@ -60,6 +60,7 @@ export const openChunkFiles = async (
   const putListeners: ((id: ChunkId) => void)[] = [];
   const damageListeners: ((id: ChunkId) => void)[] = [];
   const recentlyGood = boundedMap<ChunkId, true>(recentlyGoodMax);
+  const removals = new Set<Promise<void>>();
 
   /** A record stays in its container until compaction, so a rebuild of the index can still find it. */
   const setAside = async (id: ChunkId, copy: Copy, bytes: Uint8Array | undefined): Promise<void> => {
@@ -232,9 +233,12 @@ export const openChunkFiles = async (
         const copy = await findInUse(id);
         if (!copy || !allowed()) return false;
         recentlyGood.delete(id);
-        await copies.drop(id, copy);
+        const removal = copies.drop(id, copy);
+        removals.add(removal);
+        await removal.finally(() => removals.delete(removal));
         return true;
       }),
+    removalsDone: async () => void (await Promise.allSettled(removals)),
     move: (id, to) =>
       locks.run(id, async () => {
         const copy = await findInUse(id);

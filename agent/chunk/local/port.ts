@@ -37,6 +37,8 @@ export interface ChunkFiles {
   keep(id: ChunkId): Promise<boolean>;
   /** Removes all copies if `allowed` still says so under the chunk's lock. */
   remove(id: ChunkId, allowed: () => boolean): Promise<boolean>;
+  /** Resolves when the removals that were allowed before the call are over. Until then `list` and `sums` may count their chunks. */
+  removalsDone(): Promise<void>;
   /** Moves it to one of the directories that `to` picks, unless it lies in one. Throws as `put`, and it stays where it is then. */
   move(id: ChunkId, to: (directory: string) => boolean): Promise<void>;
   /** For a reader in another process. The bytes there must be verified: the chunk may have gone or moved since. */

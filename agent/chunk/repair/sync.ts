@@ -12,6 +12,7 @@ import type { ChunkId, HostId } from '../../../proto/ids.ts';
 import type { DataSize, OwnerSet, Partition, Ring, Syncer } from '../../ring/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import { comparedOwnersMax, idsPerMessageMax, repairEveryMs } from '../limits.ts';
+import type { ChunkFiles } from '../local/chunk-files.ts';
 import type { Compare } from './compare.ts';
 import { type Forecast, forecast } from './forecast.ts';
 import type { Repair } from './repair.ts';
@@ -33,6 +34,7 @@ export const chunkSyncer = ({
   name,
   runtime,
   ring,
+  files,
   compare,
   gaps,
   repair,
@@ -42,6 +44,7 @@ export const chunkSyncer = ({
   readonly name: string;
   readonly runtime: Pick<Runtime, 'timers' | 'log'>;
   readonly ring: Ring;
+  readonly files: Pick<ChunkFiles, 'removalsDone'>;
   readonly compare: Compare;
   /** What this host has a part of, and should have more of; ascending. Default none. */
   gaps?(): AsyncIterable<ChunkId>;
@@ -86,6 +89,8 @@ export const chunkSyncer = ({
 
   /** Undefined: all is here. Otherwise why not yet. */
   const round = async (layoutVersion: number, signal: AbortSignal): Promise<string | undefined> => {
+    // A stray that this version gives back may be on its way out, and must not count as held.
+    await files.removalsDone();
     const wanted = sources(layoutVersion);
     const byHost = new Map<HostId, Partition[]>();
     for (const { partition, sets } of wanted)
