@@ -202,7 +202,8 @@ test('chunk files: equal puts at once store one copy, and every one of them coun
 
 test('chunk files: once the removals that were allowed are done, their chunks are gone', async (t) => {
   await using disk = await folder();
-  const files = await disk.open();
+  const transact = (...args) => steadyTimers.sleep(10).then(() => disk.store.transact(...args));
+  const files = await disk.open({ store: { ...disk.store, transact } });
   const { id, bytes } = some();
   await files.put(id, bytes);
   const allowed = Promise.withResolvers();
