@@ -183,3 +183,20 @@ test('a process that keeps dying is started after a pause, and named for a minut
   stop.abort();
   t.is(await outcomeOf(() => running[0].call('report', {})), 'UNREACHABLE');
 });
+
+test('a killed process that still takes one connection has died once', async (t) => {
+  let dyingAnswers = 0;
+  const identify = () => {
+    if (dyingAnswers === 0) return { protocol: protocolVersion, release: 'new' };
+    dyingAnswers -= 1;
+    return running[0].close();
+  };
+  const { processes, running, stepsIn, reasons } = await openAgent(t, ['d'], { identify });
+  await processes.start();
+  for (const expected of [[], [], ['DISK_PROCESS_DYING']]) {
+    await stepsIn(3_000);
+    dyingAnswers = 1;
+    running[0].close();
+    t.deepEqual([await stepsIn(3_000), reasons()], [['attach [d] 0'], expected]);
+  }
+});

@@ -122,7 +122,8 @@ export const superviseSlot = (parts: SupervisorParts, slot: number): Supervisor 
     });
   };
 
-  const connect = async (): Promise<Attached> => {
+  /** A killed process may listen for a moment after its connection has closed. Reaching it then is no second death. */
+  const connect = async (followsEnd = false): Promise<Attached> => {
     const running = await launcher.open(slot, stopping);
     let pushed: View | undefined;
     let isReplaced = false;
@@ -162,6 +163,7 @@ export const superviseSlot = (parts: SupervisorParts, slot: number): Supervisor 
       return { channel, pushView, replace, isOutdated: release !== launcher.release };
     } catch (error) {
       stopping.removeEventListener('abort', close);
+      if (followsEnd && !pushed && channel.closed.aborted && !stopping.aborted) return connect();
       if (!channel.closed.aborted) running.kill();
       close();
       throw error;
@@ -181,7 +183,7 @@ export const superviseSlot = (parts: SupervisorParts, slot: number): Supervisor 
     const delayMs = failures === 0 ? 0 : backoffMs(failures, { baseMs: 50, capMs: 5 * secondMs, random });
     failures += 1;
     const rested = runtime.timers.sleep(delayMs, stopping);
-    begin(rested.then(connect));
+    begin(rested.then(() => connect(!hasStartFailed)));
   };
   const begin = (connecting: Promise<Attached>): Promise<Attached> => {
     attaching = connecting.then(
