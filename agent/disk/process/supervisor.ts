@@ -122,7 +122,7 @@ export const superviseSlot = (parts: SupervisorParts, slot: number): Supervisor 
     });
   };
 
-  /** A killed process may listen for a moment after its connection has closed. Reaching it then is no second death. */
+  /** `followsEnd`: the first try since a connected process ended. */
   const connect = async (followsEnd = false): Promise<Attached> => {
     const running = await launcher.open(slot, stopping);
     let pushed: View | undefined;
@@ -163,6 +163,7 @@ export const superviseSlot = (parts: SupervisorParts, slot: number): Supervisor 
       return { channel, pushView, replace, isOutdated: release !== launcher.release };
     } catch (error) {
       stopping.removeEventListener('abort', close);
+      // A killed process may still listen for a moment. Reaching it must not count as a second death.
       if (followsEnd && !pushed && channel.closed.aborted && !stopping.aborted) return connect();
       if (!channel.closed.aborted) running.kill();
       close();

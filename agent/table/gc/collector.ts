@@ -14,7 +14,8 @@
  *    two may race: an epoch has one collector, and an owner that missed the end asks the register, or adopts.
  *  - An owner whose fence is in doubt (a newer layout, a life more) shows its rows to no new owner and takes no copies up to
  *    F before it knows. So who takes over from owners takes over the cutoff as well.
- *  - Any owner of a settled layout may collect; the first that seems to be there does. One absent owner holds up all.
+ *  - Any owner of a settled layout may collect; the first that seems to be there does, and any other if deleted registers are late.
+ *    One absent owner holds up all.
  *
  * Deleted registers go in the same round (`row-acceptor.ts`): the fence has a ballot
  * that every owner promises for all of them, and the healing that follows has to come to its end.
