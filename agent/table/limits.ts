@@ -168,6 +168,8 @@ export const damagedNamedMax = 100;
 export const mendTriesMax = 6;
 /** How often rows of one disk may be damaged before it is to be replaced. Each time takes a life of its owner (`life-notes.ts`). */
 export const repairsPerDisk = 1_024;
+/** How far a floor leads the highest ballot that was heard of: more than a host issues between two attempts. */
+export const floorLeadRounds = 1_000_000;
 /** Between attempts of a sync that could not reach a quorum. */
 export const syncBackoffBaseMs = 200;
 export const syncBackoffCapMs = 5 * secondMs;

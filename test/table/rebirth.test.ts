@@ -5,6 +5,7 @@ import { listGroups } from '../../agent/table/storage/row-store.ts';
 import type { HostId } from '../../proto/ids.ts';
 import { steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
 import { until } from '../until.ts';
+import { keepChanging } from './busy-register.ts';
 import { cluster, hostId, type TestHost } from './cluster.ts';
 
 useVirtualTime(test);
@@ -211,4 +212,13 @@ test('rebirth: an owner holds its rows again at the moment when it calls itself 
   };
   await until(() => c.tables.status().whole);
   t.deepEqual(rowsWhenWhole, [2]);
+});
+
+test('rebirth: a register that keeps changing does not hold it up', async (t) => {
+  const { a, c, net, kill, restart } = await open(t, { hosts: 3, ...slow });
+  await using busy = await keepChanging(net, a);
+  await kill(c);
+  await restart(c, { emptyDisk: true });
+  await until(() => c.tables.status().whole, 10_000);
+  t.is(await busy.stored(), busy.acknowledged);
 });

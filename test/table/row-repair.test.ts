@@ -7,6 +7,7 @@ import { rowsPrefix } from '../../agent/table/storage/keys.ts';
 import type { HostId } from '../../proto/ids.ts';
 import { steadyTimers, useVirtualTime } from '../fake/steady-time.ts';
 import { until } from '../until.ts';
+import { keepChanging } from './busy-register.ts';
 import { cluster, type TestHost } from './cluster.ts';
 
 useVirtualTime(test);
@@ -234,4 +235,13 @@ test('row repair: a row that every owner has lost does not hold up a new layout 
   layouts.set([...layouts.versions, { version: 2, hosts: [a.id] }]);
   await a.ring.syncers[0].sync(2, new AbortController().signal);
   t.is(a.tables.status().damaged, 1);
+});
+
+test('row repair: a register that keeps changing does not hold it up', async (t) => {
+  const { a, c, net } = await open(t, { ...idle, scrubEveryMs: 20 });
+  await using busy = await keepChanging(net, c);
+  rot(a, (key) => key.includes('count'));
+  await until(() => a.tables.status().damaged === 1);
+  await until(() => a.tables.status().damaged === 0, 10_000);
+  t.is(await busy.stored(), busy.acknowledged);
 });

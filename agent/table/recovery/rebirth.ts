@@ -25,6 +25,7 @@ import type { Outbox } from '../quorum/outbox.ts';
 import type { FindPlace } from '../storage/keys.ts';
 import type { RowRing } from '../storage/row-ring.ts';
 import type { Healer } from '../sync/healer.ts';
+import { nextFloor } from './floor-ballot.ts';
 import { restamp } from './restamp.ts';
 
 export interface RebirthWorld {
@@ -85,10 +86,14 @@ export const rebirth = async (world: RebirthWorld, life: number, signal: AbortSi
     return (await Promise.all(asked)).flat();
   };
 
-  const hear = async (host: HostId, ballot: Ballot, tries: ReadonlyMap<Partition, Try>): Promise<void> => {
+  const hear = async (
+    host: HostId,
+    ballot: Ballot,
+    tries: ReadonlyMap<Partition, Try>,
+    noted: readonly Partition[],
+  ): Promise<void> => {
     const some = (partitions: readonly Partition[]) =>
       new Map([...tries].filter(([partition]) => partitions.includes(partition)));
-    const noted = await recall(host, ballot, tries);
     const differing = await healer.compare(host, noted);
     const copy = (partition: Partition): Promise<void> => healer.copy(host, partition, signal);
     await mapLimit(differing, healPartitionsInFlightMax, copy, signal);
@@ -117,7 +122,7 @@ export const rebirth = async (world: RebirthWorld, life: number, signal: AbortSi
   };
 
   for (let attempt = 0; ; attempt++) {
-    const ballot: Ballot = ballots.next(above);
+    const ballot: Ballot = nextFloor(ballots, above);
     const tries = new Map<Partition, Try>();
     const byHost = new Map<HostId, Map<Partition, Try>>();
     for (const partition of left) {
@@ -131,9 +136,16 @@ export const rebirth = async (world: RebirthWorld, life: number, signal: AbortSi
       }
     }
     let cause: unknown;
-    for (const [host, shared] of byHost)
+    // All at once: the floor at one owner sends proposers above it, and an owner that is asked later would refuse it.
+    const recalls = [...byHost].map(([host, shared]) => ({
+      host,
+      shared,
+      noted: recall(host, ballot, shared),
+    }));
+    await Promise.allSettled(recalls.map(({ noted }) => noted));
+    for (const { host, shared, noted } of recalls)
       try {
-        await hear(host, ballot, shared);
+        await hear(host, ballot, shared, await noted);
       } catch (thrown) {
         signal.throwIfAborted();
         cause = thrown;

@@ -29,6 +29,7 @@ import type { Outbox } from '../quorum/outbox.ts';
 import { digest, encodeSortKey, type RowName, rowName } from '../storage/keys.ts';
 import { checkBody } from '../storage/row-body.ts';
 import { replaceDamaged } from './damaged-rows.ts';
+import { nextFloor } from './floor-ballot.ts';
 import { isRegister, lwwFrom, registerFrom, type Told } from './told-row.ts';
 
 export interface RecallWorld extends OwnerWorld {
@@ -121,7 +122,7 @@ export const rowRecall = (world: RecallWorld) => {
 
   /** What the others hold of these rows, as far as they can be told. */
   const askOthers = async (partition: Partition, rows: readonly RowName[], life: number) => {
-    const ballot = ballots.next(above);
+    const ballot = nextFloor(ballots, above);
     const counts = countLives();
     const lives: Lives[] = [];
     const heard = new Map<HostId, Heard>();
@@ -137,12 +138,15 @@ export const rowRecall = (world: RecallWorld) => {
     const others = new Set(setsAsked(partition).flatMap(({ owners }) => owners));
     others.delete(self);
     let cause: unknown;
-    for (const host of others)
+    const hearFrom = async (host: HostId): Promise<void> => {
       try {
         heard.set(host, await hear(host, partition, rows, recall));
       } catch (thrown) {
         cause = thrown;
       }
+    };
+    // All at once, for the same reason as in `rebirth.ts`.
+    await Promise.all([...others].map(hearFrom));
     return { ballot, lives, heard, cause };
   };
 
