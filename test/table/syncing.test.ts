@@ -1,6 +1,6 @@
 /** Owners among themselves: comparing, taking over a layout, and recovering damaged rows or a lost disk. */
 import test from 'ava';
-import { healBytesMax, healPassesMax, repairsPerDisk } from '../../agent/table/limits.ts';
+import { floorLeadRounds, healBytesMax, healPassesMax, repairsPerDisk } from '../../agent/table/limits.ts';
 import { noteLife, readFloor, readLives } from '../../agent/table/owner/life-notes.ts';
 import { findDamaged } from '../../agent/table/recovery/damaged-rows.ts';
 import { rebirth } from '../../agent/table/recovery/rebirth.ts';
@@ -119,9 +119,10 @@ for (const [title, recover] of Object.entries({
   },
 }))
   test(`after ${title} a register keeps its ballot only if a quorum holds it, and promises and lives are back`, async (t) => {
+    const floor = 51 + floorLeadRounds;
     for (const [round, expected] of [
       [40, 40],
-      [30, 51],
+      [30, floor],
     ]) {
       const [world, ...others] = openOwners();
       await Promise.all([others[0].write({ k: register(40, 50) }), others[1].write({ k: register(round) })]);
@@ -129,7 +130,7 @@ for (const [title, recover] of Object.entries({
       await recover(world);
       t.deepEqual(
         [world.read('k').accepted.ballot.round, readFloor(world.keyValue, 0).round],
-        [expected, 51],
+        [expected, floor],
       );
       t.deepEqual(readLives(world.keyValue), { [a]: 1, former: 7 });
     }
