@@ -5,7 +5,7 @@
 
 import { asShoalError, hasCode, isTransient, ShoalError } from '../../proto/error.ts';
 import type { FindingCode } from '../../proto/finding/codes.ts';
-import { endsByItself, waitsForHosts } from '../../proto/finding/kind.ts';
+import { endsByItself, waitsForHosts, waitsForQuorum } from '../../proto/finding/kind.ts';
 import { type Finding, finding, hostSubject, isAdvice, type Subject } from '../../proto/finding.ts';
 import type { HostId } from '../../proto/ids.ts';
 import type { Health } from '../../proto/rest/cluster/upkeep.ts';
@@ -293,10 +293,12 @@ export const healthOf = async (
   const isUnanswered = known(states).length < 2;
   const removed = lacksQuorum || isUnanswered ? await removedFinding(parts, members) : undefined;
   const isHostDown = all.some(({ state }) => state === 'dead' || state === 'left');
+  const whileAllRun = lacksQuorum ? waitsForQuorum : endsByItself;
+  const outlook = isHostDown ? waitsForHosts : whileAllRun;
   const findings = (removed ?? listed).map((one) => ({
     ...one,
     text: withHostNames(one.text, nameOf),
-    nextStep: isHostDown && one.nextStep === endsByItself ? waitsForHosts : one.nextStep,
+    nextStep: one.nextStep === endsByItself ? outlook : one.nextStep,
   }));
   const count = (state: string): number => all.filter((member) => member.state === state).length;
   return {

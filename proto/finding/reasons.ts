@@ -30,6 +30,10 @@ export const reasonTable = {
     'Too few hosts have a chunk directory that works, so uploads and writes to disks fail',
     'Repair the disks that DISK_FAILED names, or add others, and start the hosts that are down. Remove no host: it may have the last copies.',
   ),
+  METADATA_LOST: under('QUORUM_LOST')(
+    'Several hosts lost their metadata, and too few others are intact to copy it from',
+    'If this lasts, remove the hosts that it names by force, one at a time until it ends, and join them again. The last writes to that data may be lost.',
+  ),
   NO_CHUNK_DISK: under('CHUNKS_TO_COPY')(
     'All chunk directories of a host have failed, so it can copy nothing',
     'Repair a disk that DISK_FAILED names, or add one with "shoal host disk add". Change no other host until then.',

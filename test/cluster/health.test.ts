@@ -213,6 +213,16 @@ test('health: a host that lost its disk is yellow; two of three are red, with th
   t.regex(gone.findings[0] ?? '', /1 with a lost disk, 1 down/);
 });
 
+test('health: hosts that wait for each other to recover are not called down, and promise no end', async (t) => {
+  const recovering = { ...well, isWhole: false };
+  const { status, details } = await health({ [a]: recovering, [b]: recovering, [c]: well });
+  t.like({ status, ...details[0] }, { status: 'red', code: 'QUORUM_LOST', reason: 'METADATA_LOST' });
+  t.regex(details[0].text, /metadata of shoal-1, shoal-2 is lost.* "shoal host remove --force NAME"/);
+  t.notRegex(JSON.stringify(details), /are down|ends by itself/);
+  const oneDown = await health({ [a]: recovering, [b]: well }, {}, { [c]: 'dead' });
+  t.regex(oneDown.findings[0], /without shoal-1, shoal-3\. Start the hosts that are down/);
+});
+
 test('health: an erasure code that wants more hosts than there are is a finding, once', async (t) => {
   const crowded = { ...well, codesCrowded: ['ec-4-2'] };
   const { status, findings } = await health({ [a]: crowded, [b]: crowded, [c]: well });

@@ -39,9 +39,17 @@ const chunkQuorumFindings = (sight: Sight & Outlook, isAway: IsAway): Finding[] 
 
 const quorumFindings = (sight: Sight & Outlook): Finding[] => {
   const isAway: IsAway = (host) => lacksData(sight, host) || isUnwritable(sight.states.get(host));
-  const missing = awayIn(unreadableIn(sight.without(isAway)), isAway).map(sight.nameOf);
+  const missing = awayIn(unreadableIn(sight.without(isAway)), isAway);
   if (missing.length === 0) return chunkQuorumFindings(sight, isAway);
-  return [finding('QUORUM_LOST', `Some data may have no quorum without ${nameList(missing)}. ${wayOut}`)];
+  const names = nameList(missing.map(sight.nameOf));
+  if (missing.every((host) => sight.states.get(host)?.isWhole === false))
+    return [
+      finding(
+        'METADATA_LOST',
+        `Some data has no quorum, because the metadata of ${names} is lost. If this lasts, remove one of them with "shoal host remove --force NAME"`,
+      ),
+    ];
+  return [finding('QUORUM_LOST', `Some data may have no quorum without ${names}. ${wayOut}`)];
 };
 
 /** A host that lost its disk recovers its layout votes from the other voters (agent/ring/rebirth.ts). */
