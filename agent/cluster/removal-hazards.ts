@@ -97,12 +97,15 @@ export const tellLastCopies = (parts: HazardParts, hostId: HostId): Promise<Last
     },
   );
 
-/** Sentences for an operator who is about to drain or remove the host. Only an outage or missing chunks make it read every disk's record. */
+/** Sentences for an operator who is about to drain or remove the host. Only an outage or missing data makes it read every disk's record. */
 export const removalHazards = async (parts: HazardParts, hostId: HostId): Promise<string[]> => {
   const { members, health } = parts;
   const hosts = members.list().map((member) => member.hostId);
   const isOutage = hosts.some((host) => lacksData({ members, states: new Map() }, host));
-  if (isOutage || hosts.some(chunksBeside(parts.quorums(), await askStates(health, members), hostId).lacks)) {
+  const isDataMissing = (states: HostStates): boolean =>
+    hosts.some((host) => lacksData({ members, states }, host)) ||
+    hosts.some(chunksBeside(parts.quorums(), states, hostId).lacks);
+  if (isOutage || isDataMissing(await askStates(health, members))) {
     const last = await tellLastCopies(parts, hostId);
     if (last) return lastCopiesSentences(last);
     if (isOutage) return [];

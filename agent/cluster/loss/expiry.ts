@@ -52,7 +52,7 @@ export const guardExpiry = (parts: ExpiryParts): { readonly isNeeded: IsNeeded; 
       const last = lastCopiesOn(
         without,
         host,
-        (other) => isRemoved(other) || isDown(other),
+        (other) => isRemoved(other) || isDown(other) || states.get(other)?.isWhole === false,
         chunksBeside(quorums, states, host),
       );
       return last.length > 0 || whyNeeded(without, host, isAway) !== undefined;

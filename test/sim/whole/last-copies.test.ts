@@ -123,3 +123,35 @@ test.serial('last copies: force names them first and in the journal, also withou
     t.not((await site.health()).status, 'green');
   }),
 );
+
+test.serial('last copies: hosts that are up without their metadata hold none', async (t) => {
+  const direct = async (cloud) => {
+    const site = await buildSite(cloud, 'a', [{}, {}, {}]);
+    cloud.site = site;
+    const [first, second, intact] = site.boxes.toSorted((a, b) => a.name.localeCompare(b.name));
+    const operate = (method, path, body?) => site.operate(method, path, body, { box: intact });
+    const reasons = async () => (await site.health(intact)).details.map(({ reason }) => reason);
+    await operate('PATCH', `/hosts/${intact.name}`, { expiresInSeconds: 90 });
+    for (const box of [first, second]) {
+      box.killAgent();
+      box.rows = undefined;
+    }
+    await cloud.until('the finding', async () => (await reasons()).includes('METADATA_LOST'));
+    const { removalCosts } = (await operate('GET', `/hosts/${first.name}`)).json.host;
+    t.is(
+      removalCosts[0],
+      'Only a1 and a2 may have the last acknowledged and flushed writes to 100% of the partitions',
+    );
+
+    await cloud.sleep(2 * minuteMs);
+    t.is((await site.health(first)).hosts.alive, 3, 'the only intact host has not expired');
+    await operate('PATCH', `/hosts/${intact.name}`, { expiresInSeconds: null });
+    t.is((await operate('DELETE', `/hosts/${first.name}?force=true`)).status, 204);
+    // Until their next try, findings quote errors with the removed host's id.
+    await cloud.sleep(2 * minuteMs);
+    t.not((await site.health(intact)).status, 'red');
+    t.is((await site.call(admin, 'GET', '/identity/v3/projects', undefined, { box: intact })).status, 200);
+  };
+  const { violation } = await runSeed({ name: 'last copies', run: (world) => runCloud(world, direct) }, 1);
+  t.is(violation, undefined);
+});
