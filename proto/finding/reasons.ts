@@ -32,7 +32,7 @@ export const reasonTable = {
   ),
   METADATA_LOST: under('QUORUM_LOST')(
     'Several hosts lost their metadata, and too few others are intact to copy it from',
-    'If this lasts, remove the hosts that it names by force, one at a time until it ends, and join them again. The last writes to that data may be lost.',
+    'If this lasts for minutes, remove one of those hosts by force, and another if that is not enough. Then join them again. What only they had is lost.',
   ),
   NO_CHUNK_DISK: under('CHUNKS_TO_COPY')(
     'All chunk directories of a host have failed, so it can copy nothing',

@@ -209,6 +209,7 @@ test('health: a host that lost its disk is yellow; two of three are red, with th
   const two = await health({ [a]: reborn, [b]: reborn, [c]: well });
   t.is(two.status, 'red');
   t.regex(two.findings[0] ?? '', /2 with a lost disk, 0 down.* "shoal host remove --force NAME"/);
+  t.notRegex(JSON.stringify(two), /Start the hosts/);
   const gone = await health({ [a]: reborn, [b]: well }, {}, { [c]: 'dead' });
   t.regex(gone.findings[0] ?? '', /1 with a lost disk, 1 down/);
 });
@@ -217,7 +218,7 @@ test('health: hosts that wait for each other to recover are not called down, and
   const recovering = { ...well, isWhole: false };
   const { status, details } = await health({ [a]: recovering, [b]: recovering, [c]: well });
   t.like({ status, ...details[0] }, { status: 'red', code: 'QUORUM_LOST', reason: 'METADATA_LOST' });
-  t.regex(details[0].text, /metadata of shoal-1, shoal-2 is lost.* "shoal host remove --force NAME"/);
+  t.regex(details[0].text, /metadata of shoal-1, shoal-2 is gone.* "shoal host remove --force NAME"/);
   t.notRegex(JSON.stringify(details), /are down|ends by itself/);
   const oneDown = await health({ [a]: recovering, [b]: well }, {}, { [c]: 'dead' });
   t.regex(oneDown.findings[0], /without shoal-1, shoal-3\. Start the hosts that are down/);

@@ -10,6 +10,9 @@ import { awayIn, type IsAway, ofKind, unreadableIn } from './without.ts';
 export const wayOut =
   'Start the hosts that are down, or remove lost hosts with "shoal host remove --force NAME"';
 
+const wayOutIfAllRun =
+  'If this lasts for minutes, remove one such host with "shoal host remove --force NAME"';
+
 interface Sight {
   readonly members: Pick<Members, 'get' | 'isReachable'>;
   readonly states: HostStates;
@@ -46,7 +49,7 @@ const quorumFindings = (sight: Sight & Outlook): Finding[] => {
     return [
       finding(
         'METADATA_LOST',
-        `Some data has no quorum, because the metadata of ${names} is lost. If this lasts, remove one of them with "shoal host remove --force NAME"`,
+        `Some data has no quorum, and may be lost, because the metadata of ${names} is gone. ${wayOutIfAllRun}`,
       ),
     ];
   return [finding('QUORUM_LOST', `Some data may have no quorum without ${names}. ${wayOut}`)];
@@ -61,7 +64,7 @@ const layoutVoterFindings = (sight: Sight & Outlook, hasQuorum: boolean): Findin
     if (!hasQuorum && recovering === 0) return [];
     return finding(
       'LAYOUT_VOTERS_LOST',
-      `The layout cannot change: too few of its ${hosts.length} voters are left (${recovering} with a lost disk, ${down} down). ${wayOut}`,
+      `The layout cannot change: too few of its ${hosts.length} voters are left (${recovering} with a lost disk, ${down} down). ${down > 0 ? wayOut : wayOutIfAllRun}`,
       { type: 'layout' },
     );
   });

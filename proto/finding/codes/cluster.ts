@@ -12,7 +12,10 @@ export const clusterCodes = {
     'The host that answers has no layout yet',
     'If this lasts, check that it can reach the other hosts.',
   ),
-  LAYOUT_VOTERS_LOST: warning('Too few hosts are left to agree on a new layout', startHosts),
+  LAYOUT_VOTERS_LOST: warning(
+    'Too few hosts are left to agree on a new layout',
+    'If hosts are down, start them. Remove by force those that are lost for good, or cannot recover their votes.',
+  ),
   ROSTER_VOTERS_LOST: warning('Too few hosts are left to agree that a host joins or is removed', startHosts),
   LAYOUT_PAUSED: warning(
     'An operator has paused the layout',
