@@ -293,7 +293,7 @@ export const healthOf = async (
   const isUnanswered = known(states).length < 2;
   const removed = lacksQuorum || isUnanswered ? await removedFinding(parts, members) : undefined;
   const isHostDown = all.some(({ state }) => state === 'dead' || state === 'left');
-  const whileAllRun = lacksQuorum ? waitsForQuorum : endsByItself;
+  const whileAllRun = listed.some(({ reason }) => reason === 'METADATA_LOST') ? waitsForQuorum : endsByItself;
   const outlook = isHostDown ? waitsForHosts : whileAllRun;
   const findings = (removed ?? listed).map((one) => ({
     ...one,

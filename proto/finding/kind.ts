@@ -21,7 +21,7 @@ export const breakage = kind('warning', true);
 export const endsByItself = 'This ends by itself. Change no other host until then.';
 /** Takes the place of `endsByItself` while a host is down. */
 export const waitsForHosts = 'This may wait for the hosts that are down. See to those first.';
-/** Takes its place while data has no quorum and no host is down. */
+/** Takes its place while hosts wait for each other's metadata. */
 export const waitsForQuorum = 'This may wait for a quorum. See to QUORUM_LOST first.';
 export const runDoctor = 'Run "shoal doctor" on the host, and read its log with "journalctl -u shoal".';
 export const upgradeHost = 'Upgrade the host to the release that the others run.';

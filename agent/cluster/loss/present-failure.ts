@@ -42,10 +42,13 @@ const chunkQuorumFindings = (sight: Sight & Outlook, isAway: IsAway): Finding[] 
 
 const quorumFindings = (sight: Sight & Outlook): Finding[] => {
   const isAway: IsAway = (host) => lacksData(sight, host) || isUnwritable(sight.states.get(host));
-  const missing = awayIn(unreadableIn(sight.without(isAway)), isAway);
+  const loss = sight.without(isAway);
+  const missing = awayIn(unreadableIn(loss), isAway);
   if (missing.length === 0) return chunkQuorumFindings(sight, isAway);
   const names = nameList(missing.map(sight.nameOf));
-  if (missing.every((host) => sight.states.get(host)?.isWhole === false))
+  // With two replicas, one host's recovery stops the data too, but the other has all that it needs.
+  const lacksSources = ofKind(loss.lost, 'partition').length > 0;
+  if (lacksSources && missing.every((host) => sight.states.get(host)?.isWhole === false))
     return [
       finding(
         'METADATA_LOST',

@@ -68,6 +68,14 @@ test('health: a room that is down is yellow, and one host of each of two rooms i
   t.regex(first, /^QUORUM_LOST: Some data may have no quorum without h1, h3\./);
 });
 
+test('health: with two replicas, data may be lost only if both hosts lack their metadata', async (t) => {
+  const recovering = { isWhole: false };
+  const one = await ask('ab', { states: { h1: recovering } });
+  t.is(one[0], 'red');
+  t.notRegex(String(one), /may be lost/);
+  t.regex(String(await ask('ab', { states: { h1: recovering, h2: recovering } })), /may be lost/);
+});
+
 test('health: from three zones up, one that the data needs is a finding, and with two it is advice', async (t) => {
   const risk = 'ZONE_AT_RISK: The loss of zone a would stop';
   t.deepEqual(
