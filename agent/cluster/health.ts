@@ -294,11 +294,11 @@ export const healthOf = async (
   const removed = lacksQuorum || isUnanswered ? await removedFinding(parts, members) : undefined;
   const isHostDown = all.some(({ state }) => state === 'dead' || state === 'left');
   const whileAllRun = listed.some(({ reason }) => reason === 'METADATA_LOST') ? waitsForQuorum : endsByItself;
-  const outlook = isHostDown ? waitsForHosts : whileAllRun;
+  const whileWaiting = isHostDown ? waitsForHosts : whileAllRun;
   const findings = (removed ?? listed).map((one) => ({
     ...one,
     text: withHostNames(one.text, nameOf),
-    nextStep: one.nextStep === endsByItself ? outlook : one.nextStep,
+    nextStep: one.nextStep === endsByItself ? whileWaiting : one.nextStep,
   }));
   const count = (state: string): number => all.filter((member) => member.state === state).length;
   return {
