@@ -144,7 +144,9 @@ test.serial('last copies: hosts that are up without their metadata hold none', a
     );
 
     await cloud.sleep(2 * minuteMs);
-    t.is((await site.health(first)).hosts.alive, 3, 'the only intact host has not expired');
+    const { hosts, details } = await site.health(first);
+    t.is(details.find(({ code }) => code === 'HOST_EXPIRED')?.subject.name, intact.name);
+    t.is(hosts.alive, 3, 'the only intact host stays');
     await operate('PATCH', `/hosts/${intact.name}`, { expiresInSeconds: null });
     t.is((await operate('DELETE', `/hosts/${first.name}?force=true`)).status, 204);
     // Until their next try, findings quote errors with the removed host's id.
