@@ -181,7 +181,7 @@ const layoutFindings = (view: View): Finding[] => {
       finding(
         'HOST_EXPIRED',
         `The membership of ${nameOf(hostId)} has expired, but the host is still needed: ${why}. ` +
-          'Add a host, or use "shoal host remove --force"',
+          `To keep it, use "shoal host expire ${nameOf(hostId)} --never"`,
         hostSubject(hostId, nameOf(hostId)),
       ),
     );

@@ -6,7 +6,7 @@ import { clusterRoutes } from '../../proto/rest/cluster.ts';
 import type { OwnRoster } from '../peer/roster/roster.ts';
 import { type EventsOf, listEvents } from './events.ts';
 import { type Facts, healthOf, ownRemoval, refuseOnRemovedHost } from './health.ts';
-import { whyNeeded } from './loss/spare.ts';
+import { whyKept } from './loss/expiry.ts';
 import { lossOf } from './loss/without.ts';
 import { type HostParts, serveHosts, upkeepFacts } from './serve-hosts.ts';
 import { serveLayout } from './serve-layout.ts';
@@ -33,9 +33,9 @@ export const serveOperator = (parts: OperatorParts): HostParts['askHealth'] => {
       overstaying: rostered.filter(roster.isOver).map((hostId) => ({
         hostId,
         why:
-          whyNeeded(lossOf(parts.quorums()), hostId, (host) => !rostered.includes(host)) ??
+          whyKept(lossOf(parts.quorums()), hostId, (host) => !rostered.includes(host)) ??
           (members.list().every((other) => members.isReachable(other.hostId))
-            ? 'its removal is under way'
+            ? 'the other hosts have not confirmed that they have all of its data'
             : 'it may have writes that only hosts which are down have too'),
       })),
     };

@@ -10,9 +10,6 @@ import { holdFindings } from '../cluster/clock-findings.ts';
 import { type DiskMarks, isLeaving, openDiskMarks } from '../cluster/disks/marks.ts';
 import { type InviteBook, openInviteBook } from '../cluster/invite-book.ts';
 import type { Keys } from '../cluster/keys/open-keys.ts';
-import { layoutQuorums } from '../cluster/loss/quorums.ts';
-import { whyNeeded } from '../cluster/loss/spare.ts';
-import { lossOf } from '../cluster/loss/without.ts';
 import { routeFindings } from '../cluster/route-findings.ts';
 import { openSagas, type RunningSagas } from '../flow/sagas.ts';
 import type { OpenJournal } from '../journal/open-journal.ts';
@@ -66,6 +63,8 @@ export const openCore = async (node: Node): Promise<Core> => {
   const { runtime, machine, directory, config, closing, cluster, keyValue, peer } = node;
   const { files, store } = machine;
   const { gossip, bulk, roster, key, neighbours } = peer;
+  // No membership ends until the operator API opens, which knows what the cluster would lose.
+  roster.setNeeded(() => true);
   const profile = profiles[config.profile];
 
   const card: MemberCard = {
@@ -136,10 +135,6 @@ export const openCore = async (node: Node): Promise<Core> => {
   closing('ring', () => ring.stop());
   if (life.isFirst && ring.newest > 0)
     await life.ended().catch(reportUnexpected(runtime, 'write layout.known again'));
-  // Until the operator API opens, which also knows the erasure codes and the disks' logs.
-  roster.setNeeded(
-    (host, isLeft) => !!whyNeeded(lossOf(layoutQuorums(ring)), host, (other) => !isLeft(other)),
-  );
   const discardMark = join(directory, 'rows', 'discard');
   const discardsDamaged = files.exists(discardMark);
   if (discardsDamaged) await files.remove(discardMark);

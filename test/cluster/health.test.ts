@@ -283,8 +283,8 @@ test('health: a layout that settles for long says for whom it waits', async (t) 
 test('health: a host that stays though its time on the roster is over is told, with what needs it', async (t) => {
   const overstaying = [{ hostId: b, why: 'layout 4 has 2 voters' }];
   t.deepEqual((await health(all(), {}, {}, { settlesForMs: 0, overstaying })).findings, [
-    'The membership of shoal-2 has expired, but the host is still needed: layout 4 has 2 voters. Add a host, or use ' +
-      '"shoal host remove --force"',
+    'The membership of shoal-2 has expired, but the host is still needed: layout 4 has 2 voters. To keep it, use ' +
+      '"shoal host expire shoal-2 --never"',
   ]);
 });
 

@@ -9,7 +9,7 @@ import type { Runtime } from '../../runtime/ports.ts';
 import { expiryTurnMs, voterAfterMs, voterTurnsMax } from '../limits.ts';
 import type { OwnRoster } from './roster.ts';
 import type { RosterState } from './roster-chain.ts';
-import { placeInLine, planSeat, type VoterChoice } from './roster-seats.ts';
+import { placeInLine, planExpiredSeat, planSeat, type VoterChoice } from './roster-seats.ts';
 import type { RosterVotes } from './roster-vote.ts';
 
 /** Returns its own end. */
@@ -26,7 +26,7 @@ export const careForRoster = (world: {
   const { chance, log, timers } = world.runtime;
 
   const seatChange = async (state: RosterState): Promise<RosterChange | undefined> => {
-    const move = planSeat(state, self, world.choice());
+    const move = (roster.isOver(self) ? planExpiredSeat : planSeat)(state, self, world.choice());
     if (move === 'stay') return undefined;
     if (move === 'resign') return { kind: 'resign', hostId: self };
     for (const voter of state.voters)

@@ -44,6 +44,13 @@ export const planSeat = (state: Seats, self: HostId, choice: VoterChoice | undef
   return areAllUp && isDue && !wanted.includes(self) ? 'resign' : 'stay';
 };
 
+/** One of two voters cannot take the other off the roster, so the expired one resigns. Among more it keeps its vote. */
+export const planExpiredSeat = (
+  { voters }: Seats,
+  self: HostId,
+  choice: VoterChoice | undefined,
+): SeatMove => (choice?.isInUse() && voters.length === 2 && voters.includes(self) ? 'resign' : 'stay');
+
 /** How many hosts get the chance to ask for a seat before this one. Those behind step in for a host that fails to ask. */
 export const placeInLine = (state: Seats, self: HostId, choice: VoterChoice | undefined): number => {
   const { members, voters } = state;

@@ -112,7 +112,7 @@ export const clusterCodes = {
   ),
   HOST_EXPIRED: warning(
     'The membership of a host has expired, but the cluster needs it',
-    'Invite another host, or remove this one by force.',
+    'Keep it with "shoal host expire NAME --never", or start any hosts that are down and invite another. "shoal host remove NAME" says what its removal would cost.',
   ),
   HOST_NOT_NATIVE: info(
     'A host runs without the native module or without io_uring, so its disks take more CPU. This is advice, and health stays green',

@@ -157,3 +157,34 @@ test.serial('last copies: hosts that are up without their metadata hold none', a
   const { violation } = await runSeed({ name: 'last copies', run: (world) => runCloud(world, direct) }, 1);
   t.is(violation, undefined);
 });
+
+test.serial('last copies: an expired host outlasts the recovery of hosts that return empty', async (t) => {
+  const direct = async (cloud) => {
+    const site = await buildSite(cloud, 'a', [{}, {}, {}]);
+    cloud.site = site;
+    const [intact, ...others] = site.boxes;
+    await site.operate('PATCH', `/hosts/${intact.name}`, { expiresInSeconds: 20 }, { box: intact });
+    for (const box of others) {
+      box.cutPower();
+      box.rows = undefined;
+    }
+    await cloud.sleep(minuteMs);
+    for (const box of others) box.powerOn();
+    await cloud.sleep(2 * minuteMs);
+    for (const box of site.boxes) {
+      const { hosts, details } = await site.health(box);
+      t.is(hosts.alive, 3, box.name);
+      t.regex(details.find(({ code }) => code === 'HOST_EXPIRED').text, /--never/);
+    }
+
+    // Of the two hosts that are left, neither can change the roster alone.
+    await site.operate('DELETE', `/hosts/${others[0].name}?force=true`, undefined, { box: intact });
+    await cloud.sleep(2 * minuteMs);
+    const last = others[1];
+    t.is((await site.health(last)).hosts.total, 1, 'the expired host has gone');
+    const renamed = await site.operate('PATCH', `/hosts/${last.name}`, { name: 'last' }, { box: last });
+    t.is(renamed.status, 204, 'the roster can still change');
+  };
+  const { violation } = await runSeed({ name: 'last copies', run: (world) => runCloud(world, direct) }, 1);
+  t.is(violation, undefined);
+});
