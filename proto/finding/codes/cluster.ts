@@ -112,7 +112,7 @@ export const clusterCodes = {
   ),
   HOST_EXPIRED: warning(
     'The membership of a host has expired, but the cluster needs it',
-    'Keep it with "shoal host expire NAME --never", or start any hosts that are down and invite another. "shoal host remove NAME" says what its removal would cost.',
+    'Start any hosts that are down, or invite another. Removing this one by force can lose data.',
   ),
   HOST_NOT_NATIVE: info(
     'A host runs without the native module or without io_uring, so its disks take more CPU. This is advice, and health stays green',
