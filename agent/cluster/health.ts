@@ -98,8 +98,11 @@ const stateVerdict = (view: View, member: Member): Verdict | undefined => {
   if (state === 'suspect') return ['HOST_SUSPECT', 'is suspect'];
   if (!view.states.get(hostId)) return ['HOST_SILENT', 'did not answer the health check'];
   if (state === 'draining') return drainVerdict(view, member);
-  const isInLayout = view.layout.members.some((owner) => owner.hostId === hostId);
-  return isInLayout ? undefined : ['HOST_JOINING', 'is not in the layout yet and holds no data'];
+  const { members, progress } = view.layout;
+  const hasJoined = [members, progress, view.overstaying].some((hosts) =>
+    hosts.some((host) => host.hostId === hostId),
+  );
+  return hasJoined ? undefined : ['HOST_JOINING', 'is not in the layout yet and holds no data'];
 };
 
 const memberFindings = (view: View, member: Member): Finding[] => {

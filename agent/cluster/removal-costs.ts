@@ -36,7 +36,12 @@ export const removalCosts = ({ members, layout, codes }: CostFacts, hostId: Host
   );
   const after = before.filter((member) => !going.includes(member));
   const removing = `Removing ${nameList(going.map((member) => members.get(member.hostId)?.name ?? member.hostId))}`;
-  if (after.length === 0) return [`${removing} would leave no host to hold the data`];
+  if (after.length === 0) {
+    const isHandingOver = layout.progress.length > layout.members.length;
+    return [
+      `${removing} would leave no host to hold the data${isHandingOver ? ', except those that are leaving' : ''}`,
+    ];
+  }
 
   const replicas = Math.min(layout.replicas, after.length);
   const zonesUsed = (hosts: typeof before): number =>

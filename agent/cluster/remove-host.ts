@@ -190,6 +190,7 @@ export const forceHostOut = async (parts: RemovalParts, wanted: string): Promise
     layout.describe().progress.find((host) => host.hostId === wanted) ?? findHost(members, wanted);
   refuseSelf(parts, hostId);
   const [last, abandoned] = await Promise.all([tellLastCopies(parts, hostId), abandonedOn(parts, hostId)]);
+  layout.checkForce(hostId);
   if (members.get(hostId)) await roster.remove(hostId, { force: true });
   await layout.force(hostId).catch((error) => {
     // A host that was drained, or dead for long, has left the layout already.

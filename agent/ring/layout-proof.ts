@@ -7,14 +7,15 @@
  * was chosen in between.
  *
  * A version that an operator forced has no votes where too few voters are left. It is taken where it does nothing
- * but leave out hosts that are off the roster here, too: that change is signed and everyone sees it.
+ * but leave out hosts that are off the roster here, too: that change is signed and everyone sees it. If that leaves no
+ * storage, it may also bring members back.
  */
 import type { HostId } from '../../proto/ids.ts';
 import type { Layout, LayoutProof } from '../../proto/message/layout.ts';
 import { toBase64Url } from '../base/bytes.ts';
 import type { Ballot } from '../register/ballot.ts';
 import { forcedLayout } from './forced.ts';
-import { acceptorsOf, digestOf } from './layout.ts';
+import { acceptorsOf, digestOf, isMember } from './layout.ts';
 import { quorumOf } from './owner-index.ts';
 
 /** The host's own key, and everyone's: a HostId is a public key. */
@@ -55,7 +56,8 @@ export const isForcedRightly = (
 ): boolean => {
   const [host, ...more] = layout.forced as HostId[];
   if (host === undefined || more.length > 0 || isRostered(host)) return false;
-  const right = forcedLayout(previous, host, { atMs: layout.atMs, by: layout.by as HostId });
+  const returning = layout.members.filter(({ hostId }) => !isMember(previous, hostId as HostId));
+  const right = forcedLayout(previous, host, { atMs: layout.atMs, by: layout.by as HostId }, returning);
   return digestOf(right) === digestOf(layout);
 };
 

@@ -322,6 +322,7 @@ export const openRing = (world: RingWorld, options: RingOptions = {}): OwnRing =
     ...ringOperator({
       ...{ self, log, store, index, wishes, moving, formats, newest, planNext: plan.planNext },
       heldZones: plan.heldZones,
+      isRostered,
       clock: runtime.clock,
       history: () => keeper.history,
       impose: takeOver,

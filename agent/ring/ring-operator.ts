@@ -1,14 +1,14 @@
 /** What only operators ask of a ring: to look ahead and back, to hold it, to shape it, and to override its voters. */
 import { ShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
-import type { Layout } from '../../proto/message/layout.ts';
+import type { Layout, LayoutMember } from '../../proto/message/layout.ts';
 import type { HeldZone } from '../../proto/rest/cluster/layout.ts';
 import { coalesce } from '../base/coalesce.ts';
 import type { Formats } from '../membership/formats.ts';
 import { majorityOf, type Voters } from '../register/voters.ts';
 import type { Clock, Log } from '../runtime/ports.ts';
 import { weighDraft } from './draft-weights.ts';
-import { forcedLayout } from './forced.ts';
+import { forcedLayout, storesWithout } from './forced.ts';
 import { checkPartitionCount } from './growth.ts';
 import { acceptorsOf, isMember } from './layout.ts';
 import type { History } from './layout-history.ts';
@@ -66,6 +66,8 @@ export interface RingOperator {
    * sets then count without it: what only that host held is given up. Throws NOT_FOUND, CONFLICT.
    */
   force(removeHost: HostId): Promise<void>;
+  /** Throws CONFLICT if force would leave no host with storage. */
+  checkForce(removeHost: HostId): void;
 }
 
 const replicasMost = 7;
@@ -81,6 +83,7 @@ export const ringOperator = (world: {
   readonly wishes: WishBook;
   readonly formats: Formats;
   readonly moving: ReturnType<typeof moving>;
+  isRostered(host: HostId): boolean;
   history(): History;
   newest(): Layout | undefined;
   planNext(newest: Layout): Plan;
@@ -89,6 +92,23 @@ export const ringOperator = (world: {
   impose(layout: Layout): Promise<boolean>;
 }): RingOperator => {
   const { self, index, wishes } = world;
+  /** Hosts that only older live versions have. They still hold their data. */
+  const leavingHosts = (newest: Layout): LayoutMember[] => {
+    const members = world.history().live.flatMap((layout) => layout.members);
+    return [...new Map(members.map((member) => [member.hostId as HostId, member]))]
+      .filter(
+        ([host, { capacityBytes }]) => capacityBytes > 0 && !isMember(newest, host) && world.isRostered(host),
+      )
+      .map(([, member]) => member);
+  };
+  const checkForce = (removeHost: HostId): void => {
+    const newest = world.newest();
+    if (newest && !storesWithout(newest, removeHost) && leavingHosts(newest).length === 0)
+      throw new ShoalError(
+        'CONFLICT',
+        `Cannot force "${removeHost}" out: no other host holds the data. Start it, or restore a backup if its data is lost`,
+      );
+  };
   /** Somebody who asks twice is told of one version. */
   const force = coalesce(async (name: string): Promise<void> => {
     const removeHost = name as HostId;
@@ -100,14 +120,17 @@ export const ringOperator = (world: {
       if (isOut && (isLive || !isFirst)) return;
       if (!newest || !isLive)
         throw new ShoalError('NOT_FOUND', `Cannot force "${removeHost}" out: it is not in the layout`);
-      const rest = newest.members.filter((member) => member.hostId !== removeHost);
-      if (removeHost === self || !rest.some((member) => member.capacityBytes > 0))
-        throw new ShoalError(
-          'CONFLICT',
-          `Cannot force "${removeHost}" out: no host with storage would be left`,
-        );
+      if (removeHost === self)
+        throw new ShoalError('CONFLICT', `Cannot force "${removeHost}" out: it is this host`);
+      checkForce(removeHost);
       const proposal = { atMs: world.clock.wallMs(), by: self };
-      const layout = forcedLayout(newest, removeHost, proposal, index.assignment(newest.version));
+      const layout = forcedLayout(
+        newest,
+        removeHost,
+        proposal,
+        leavingHosts(newest),
+        index.assignment(newest.version),
+      );
       // Others may be removing the host in the ordinary way just now: two versions of one number would part the cluster.
       const agreed = await world.agreeSoon(newest, layout);
       if (!agreed && world.newest() !== newest) continue;
@@ -176,5 +199,6 @@ export const ringOperator = (world: {
       return true;
     },
     force,
+    checkForce,
   };
 };

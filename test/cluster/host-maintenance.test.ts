@@ -101,7 +101,7 @@ test('maintenance: an empty host is not safe to reboot once another has died', a
 
 const costsOf = (zones, { draining = '', codes = [] } = {}) => {
   const members = { get: (name) => ({ name, state: draining.includes(name) ? 'draining' : 'alive' }) };
-  return removalCosts({ members, codes, layout: { replicas: 3, members: owners(zones) } }, 'a');
+  return removalCosts({ members, codes, layout: { replicas: 3, members: owners(zones), progress: [] } }, 'a');
 };
 
 test('removal costs: fewer replicas, fewer zones and too few hosts for a code are named', (t) => {

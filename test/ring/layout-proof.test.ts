@@ -1,6 +1,6 @@
 import test from 'ava';
 import { forcedLayout } from '../../agent/ring/forced.ts';
-import { acceptorsOf, foundLayout, nextLayout } from '../../agent/ring/layout.ts';
+import { acceptorsOf, foundLayout, hostIdsOf, nextLayout } from '../../agent/ring/layout.ts';
 import { isProven, signVote } from '../../agent/ring/layout-proof.ts';
 import { mostKnown } from '../../agent/ring/most-known.ts';
 import type { HostId } from '../../proto/ids.ts';
@@ -58,6 +58,13 @@ test('proof: a forced version is taken where it only leaves out a host that is o
     'weights of its own',
   );
   t.false(right({ ...forced, forced: [c, b] }, () => false));
+});
+
+test('proof: a forced version brings members back only where no storage is left', (t) => {
+  const forced = forcedLayout(first, a, proposal, [member(c)]);
+  t.deepEqual(hostIdsOf(forced), [c]);
+  t.true(isProven(fakeSigner(b), first, forced, (host) => host !== a));
+  t.deepEqual(hostIdsOf(forcedLayout(next, a, proposal, [member(c)])), [b]);
 });
 
 test('lost: the newest version that most tell alike is believed, whoever tells more', (t) => {

@@ -32,6 +32,7 @@ const open = (live, more = {}) => {
     history: () => history,
     newest: () => live.at(-1),
     heldZones: () => [],
+    isRostered: () => true,
     agreeSoon() {},
     impose: (layout) => live.push(layout) > 0,
   };
@@ -98,6 +99,18 @@ test('force refuses a stranger, the host itself, the last storage, and a layout 
   await t.throwsAsync(open([three]).force(a), { code: 'CONFLICT' });
   await t.throwsAsync(open([witnessed]).force(c), { code: 'CONFLICT' });
   await t.throwsAsync(open([three], { impose: () => false }).force(c), { code: 'CONFLICT' });
+});
+
+test('force takes back the hosts that were leaving, if no other has storage', async (t) => {
+  const moved = layoutAfter(three, membersOf(d), 'moved');
+  const after = async (live, host, more?) => {
+    await open(live, more).force(host);
+    return live.at(-1).members.map(({ hostId }) => hostId);
+  };
+  t.deepEqual(await after([three, moved], d), [a, b, c]);
+  t.deepEqual(await after([three, moved], d, { isRostered: (host) => host !== b }), [a, c]);
+  t.deepEqual(await after([three, two], b), [a]);
+  t.throws(() => open([moved]).checkForce(d), { message: /no other host holds the data/ });
 });
 
 test('force follows an ordinary removal that wins the vote, unless that has settled', async (t) => {

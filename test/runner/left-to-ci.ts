@@ -29,6 +29,7 @@ const byReason = {
   ],
   'whole agents, whose seeds have the same laws': [
     'sim/whole/last-copies',
+    'sim/whole/lost-successor',
     'sim/whole/sick-host',
     'sim/whole/sites',
     'sim/whole/unlock',
