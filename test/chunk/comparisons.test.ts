@@ -50,8 +50,8 @@ test('comparisons: with everybody once a period, in between with who came back o
   t.deepEqual(await turn(), ['b,c', 2_000_000], 'a long round is followed by ten times as much rest');
 });
 
-/** The timeouts, in seconds, of five questions that a host does not answer. */
-const timeoutsFor = async (member) => {
+/** The timeouts, in seconds, of five rounds of questions that a host does not answer. */
+const timeoutsFor = async (member, atOnce = 1) => {
   const seconds = [];
   const rpc = {
     async request(_host, _method, _body, { timeoutMs }) {
@@ -60,13 +60,15 @@ const timeoutsFor = async (member) => {
     },
   };
   const ask = compareAsk(rpc, { get: () => member }, 'chunk');
-  for (let tries = 0; tries < 5; tries++) await ask(b, 'differ', { digests: [] }).catch(() => {});
-  return seconds;
+  for (let tries = 0; tries < 5; tries++)
+    await Promise.allSettled(Array.from({ length: atOnce }, () => ask(b, 'differ', { digests: [] })));
+  return seconds.filter((_, at) => at % atOnce === 0);
 };
 
 test('comparisons: a host gets more time if it holds more, or if it is alive and needed more', async (t) => {
   for (const state of ['alive', 'draining'])
     t.deepEqual(await timeoutsFor({ state }), [10, 40, 160, 600, 600]);
+  t.deepEqual(await timeoutsFor({ state: 'alive' }, 4), [10, 40, 160, 600, 600]);
   const full = { state: 'suspect', vitals: { storageUsedBytes: 100 * 2 ** 30 } };
   t.deepEqual(await timeoutsFor(full), [110, 110, 110, 110, 110]);
 });

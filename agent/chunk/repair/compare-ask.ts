@@ -22,12 +22,14 @@ export const compareAsk = (rpc: Rpc, members: Pick<Members, 'get'>, of: AskedOf)
   };
   const ask = askOver(rpc, of, timeoutMs);
   return async (host, what, body, signal) => {
+    // Questions that time out together must make it grow only once.
+    const nextMs = timeoutGrowth * timeoutMs(host);
     try {
       return await ask(host, what, body, signal);
     } catch (thrown) {
       const state = members.get(host)?.state;
       if (hasCode(thrown, 'TIMEOUT') && (state === 'alive' || state === 'draining'))
-        grownMs.set(host, timeoutGrowth * timeoutMs(host));
+        grownMs.set(host, Math.max(nextMs, grownMs.get(host) ?? 0));
       throw thrown;
     }
   };
