@@ -10,7 +10,7 @@ import type { ChunkSettings } from '../../../agent/chunk/settings.ts';
 import { featureLevels } from '../../../agent/membership/features.ts';
 import { fixedFormats, formatsAt } from '../../../agent/membership/formats.ts';
 import { openMembers } from '../../../agent/membership/members.ts';
-import type { MemberCard } from '../../../agent/membership/port.ts';
+import type { MemberCard, Members } from '../../../agent/membership/port.ts';
 import { loopbackSettings } from '../../../agent/membership/settings.ts';
 import type { Rpc } from '../../../agent/peer/port.ts';
 import type { FirstLife } from '../../../agent/ring/layout-keeper.ts';
@@ -108,6 +108,7 @@ export interface ClusterCalls {
   readonly tables: OpenTables;
   readonly chunks: Chunks;
   readonly ring: OwnRing;
+  readonly members: Members;
   /** What is there, whatever a planted bug makes of it. */
   readonly tableStore: KeyValue;
 }
@@ -234,7 +235,7 @@ export const clusterHost = (host: Host, options: ClusterHostOptions): ClusterHos
     ring.start();
     tables.start();
     chunks.start();
-    calls = { rows, companions, registers, tables, chunks, ring, tableStore };
+    calls = { rows, companions, registers, tables, chunks, ring, members, tableStore };
   };
   /** A host that cannot write its first record ends, and whoever watches it starts it again. */
   const start = async (): Promise<void> => {

@@ -54,6 +54,15 @@ const openCloud = async (world: World, bug: OutageBug) => {
   // With a bare quorum every lost message costs a timeout, which would blur the bounds on progress.
   cluster.network.weather = fairWeather;
   await joinAll(cluster, ids);
+  // A writer skips an owner that it has not heard from yet, and two copies do not survive two deaths.
+  const strangers = await until(world, settleMs, () =>
+    cluster.nodes.flatMap(({ id, program }) =>
+      ids
+        .filter((other) => !program.calls.members.isReachable(other))
+        .map((other) => `${id} has not heard from ${other}`),
+    ),
+  );
+  if (strangers.length > 0) throw new Error(strangers.join('; '));
   return { cluster, services };
 };
 
