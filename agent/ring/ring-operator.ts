@@ -106,7 +106,7 @@ export const ringOperator = (world: {
     if (newest && !storesWithout(newest, removeHost) && leavingHosts(newest).length === 0)
       throw new ShoalError(
         'CONFLICT',
-        `Cannot force "${removeHost}" out: no other host holds the data. Start it, or restore a backup if its data is lost`,
+        'Cannot force the host out: no other host holds the data. Start it, or restore a backup if its data is lost',
       );
   };
   /** Somebody who asks twice is told of one version. */
