@@ -37,26 +37,15 @@ export const lastCopiesSentences = ({ text, volumesAndServers }: LastCopies): st
   ...volumesAndServers.map((name) => `At stake are the last flushed writes to ${name}`),
 ];
 
-export const downNow = (members: Members): Set<HostId> =>
-  new Set(members.list().flatMap(({ hostId }) => (members.isReachable(hostId) ? [] : hostId)));
-
-/**
- * Undefined if the other hosts have every acknowledged write. If the host does not answer, every other silent host may have
- * failed with it. If it does, only those count that were `down` before, so that a stalled host does not delay cutting off a
- * compromised one. Throws QUORUM_MISSED.
- */
+/** Undefined if the other hosts have every acknowledged write. Throws QUORUM_MISSED. */
 export const findLastCopies = async (
   { members, health, disks, findUsers, quorums }: HazardParts,
   hostId: HostId,
-  down: ReadonlySet<HostId>,
   options?: ReadOptions,
 ): Promise<LastCopies | undefined> => {
   const [states, logs] = await Promise.all([askStates(health, members), disks.openLogs(options)]);
   const all = [...quorums(states), ...logs.map(logQuorum)];
-  const isDown: IsAway = (host) => {
-    const state = states.get(host);
-    return state ? !state.isWhole : !states.get(hostId) || down.has(host) || !members.get(host);
-  };
+  const isDown: IsAway = (host) => states.get(host)?.isWhole !== true;
   const chunks = chunksBeside(all, states, hostId);
   const lost = lastCopiesOn(lossOf(all), hostId, isDown, chunks);
   if (lost.length === 0) return undefined;
@@ -89,13 +78,11 @@ export const findLastCopies = async (
 
 /** Needs no quorum, and says so if even that is not enough. */
 export const tellLastCopies = (parts: HazardParts, hostId: HostId): Promise<LastCopies | undefined> =>
-  orAnyCopy(parts, (options) => findLastCopies(parts, hostId, downNow(parts.members), options)).catch(
-    (error: unknown) => {
-      if (!isTransient(error)) throw error;
-      const text = 'Acknowledged writes may be lost with it, and too few hosts answer to tell which';
-      return { text, volumesAndServers: [] };
-    },
-  );
+  orAnyCopy(parts, (options) => findLastCopies(parts, hostId, options)).catch((error: unknown) => {
+    if (!isTransient(error)) throw error;
+    const text = 'Acknowledged writes may be lost with it, and too few hosts answer to tell which';
+    return { text, volumesAndServers: [] };
+  });
 
 /** Sentences for an operator who is about to drain or remove the host. Only an outage or missing data makes it read every disk's record. */
 export const removalHazards = async (parts: HazardParts, hostId: HostId): Promise<string[]> => {

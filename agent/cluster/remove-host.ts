@@ -11,13 +11,7 @@ import { findHost } from './find-host.ts';
 import { quorumWaitMs } from './loss/disk-users.ts';
 import { whyNeeded } from './loss/spare.ts';
 import { type IsAway, lossOf } from './loss/without.ts';
-import {
-  downNow,
-  findLastCopies,
-  type HazardParts,
-  lastCopiesSentences,
-  tellLastCopies,
-} from './removal-hazards.ts';
+import { findLastCopies, type HazardParts, lastCopiesSentences, tellLastCopies } from './removal-hazards.ts';
 import { plural, shortList } from './wording.ts';
 
 export interface RemovalParts extends HazardParts {
@@ -113,13 +107,11 @@ const refuseIfItHasLastCopies = async (
   parts: RemovalParts,
   member: Member,
   isRemoved: IsAway,
-  down: ReadonlySet<HostId>,
 ): Promise<void> => {
   const { hostId, name } = member;
   const isNeeded = needOf(parts, hostId, isRemoved) !== undefined;
   if (parts.members.isReachable(hostId)) refuseIfNeeded(parts, member, isRemoved);
-  const finding = isNeeded ? tellLastCopies(parts, hostId) : findLastCopies(parts, hostId, down);
-  const last = await finding.catch((cause: unknown) => {
+  const last = await (isNeeded ? tellLastCopies : findLastCopies)(parts, hostId).catch((cause: unknown) => {
     if (!isTransient(cause)) throw cause;
     throw new ShoalError(
       asShoalError(cause).code,
@@ -169,13 +161,12 @@ export const removeHost = async (
   const { members, roster } = parts;
   const member = findHost(members, wanted);
   const { hostId } = member;
-  const down = downNow(members);
   refuseSelf(parts, hostId);
   if (!abandonServers) await refuseIfItHasServers(parts, member);
   refuseDuringMaintenance(parts, member);
   await releaseReplica(parts, member, by);
   const isRemoved: IsAway = (host) => !members.get(host);
-  await refuseIfItHasLastCopies(parts, member, isRemoved, down);
+  await refuseIfItHasLastCopies(parts, member, isRemoved);
   refuseIfNeeded(parts, member, isRemoved);
   const abandoned = abandonServers ? await abandonedOn(parts, hostId) : {};
   // Again, for the roster that the vote is on: another removal may have come first.

@@ -188,3 +188,17 @@ test.serial('last copies: an expired host outlasts the recovery of hosts that re
   const { violation } = await runSeed({ name: 'last copies', run: (world) => runCloud(world, direct) }, 1);
   t.is(violation, undefined);
 });
+
+test.serial('last copies: a host that has only just failed holds none', async (t) => {
+  const direct = async (cloud) => {
+    const site = await buildSite(cloud, 'a', [{}, {}, {}]);
+    cloud.site = site;
+    const [box, failed, other] = site.boxes;
+    failed.cutPower();
+    const { status, text } = await site.operate('DELETE', `/hosts/${other.name}`, undefined, { box });
+    t.is(status, 409);
+    t.regex(text, /may have the last acknowledged/);
+  };
+  const { violation } = await runSeed({ name: 'last copies', run: (world) => runCloud(world, direct) }, 1);
+  t.is(violation, undefined);
+});
