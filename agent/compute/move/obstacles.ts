@@ -10,9 +10,12 @@ import { refusalOf } from '../record/state-table.ts';
 export const runsOnHost = ({ wanted, mode, driver }: Server): boolean =>
   wanted !== 'stopped' && mode !== 'suspended' && mode !== 'shelved' && !isRemote(driver);
 
-/** Its guest runs until its host has carried out the request, as after a stop. */
+/** Its guest runs until its host has carried out the request, as after a stop or a deletion. */
 export const isShuttingDown = ({ wanted, vmState, taskState, driver }: Server): boolean =>
-  wanted === 'stopped' && taskState !== null && vmState !== 'stopped' && !isRemote(driver);
+  (wanted === 'stopped' || wanted === 'deleted') &&
+  taskState !== null &&
+  vmState !== 'stopped' &&
+  !isRemote(driver);
 
 /** A stop that has failed may have left its guest running. Only its host can tell. */
 export const mayRunInError = (server: Server): boolean =>
