@@ -37,7 +37,9 @@ export const removalCosts = ({ members, layout, codes }: CostFacts, hostId: Host
   const after = before.filter((member) => !going.includes(member));
   const removing = `Removing ${nameList(going.map((member) => members.get(member.hostId)?.name ?? member.hostId))}`;
   if (after.length === 0) {
-    const isHandingOver = layout.progress.length > layout.members.length;
+    const isHandingOver = layout.progress.some(
+      (host) => members.get(host.hostId) && !layout.members.some((owner) => owner.hostId === host.hostId),
+    );
     return [
       `${removing} would leave no host to hold the data${isHandingOver ? ', except those that are leaving' : ''}`,
     ];

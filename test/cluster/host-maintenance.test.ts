@@ -122,3 +122,18 @@ test('removal costs: fewer replicas, fewer zones and too few hosts for a code ar
     [2, 1, 1, 0],
   );
 });
+
+test('costs: a host that is leaving still holds the data, unless it has been removed', (t) => {
+  const layout = {
+    members: [{ hostId: 'a', capacityBytes: 1 }],
+    progress: [{ hostId: 'a' }, { hostId: 'b' }],
+  };
+  const costs = (...rostered) => {
+    const members = { get: (name) => (rostered.includes(name) ? { name } : undefined) };
+    return removalCosts({ members, codes: [], layout }, 'a');
+  };
+  t.deepEqual(costs('a'), ['Removing a would leave no host to hold the data']);
+  t.deepEqual(costs('a', 'b'), [
+    'Removing a would leave no host to hold the data, except those that are leaving',
+  ]);
+});
