@@ -10,7 +10,7 @@ import type { World } from './world.ts';
 /** Then it is asked of another host: the one that was asked may be gone with the answer. */
 const patienceMs = 3 * secondMs;
 /** One that ran at the same time may have won, one that was not confirmed may still come to light: both are gone above. */
-const doubtMs = 20 * secondMs;
+export const doubtMs = 20 * secondMs;
 const replicasUsual = 3;
 
 export const operatorHarms = <P extends Program>(parts: {

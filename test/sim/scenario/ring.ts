@@ -21,7 +21,7 @@ import { rosters } from '../live-roster.ts';
 import { faultKinds, nemesis } from '../nemesis.ts';
 import { fairWeather, network, patchy, type Weather } from '../network.ts';
 import { type Node, node } from '../node.ts';
-import { operatorHarms } from '../operator.ts';
+import { doubtMs, operatorHarms } from '../operator.ts';
 import { prng } from '../prng.ts';
 import { deadRemoveMs, type LayoutHost, layoutHost } from '../program/layout-host.ts';
 import type { Outcome, Scenario } from '../scenario.ts';
@@ -50,6 +50,8 @@ const loseZone = async (world, nodes, zones): Promise<string | undefined> => {
   const victims = zones.length === 3 && zones.find(({ length }) => nodes.length - length === 3);
   if (!victims) return undefined;
   world.fault('held zone');
+  // A drain may have won against its own undoing, until the operator asks again.
+  await world.run(world.nowMs() + 2 * doubtMs);
   const { ring } = nodes.find((each) => !victims.includes(each)).program;
   const { newest } = ring;
   for (const [act, heldZones] of [
