@@ -166,6 +166,19 @@ for (const index of [0, 1, 2])
     t.deepEqual(deleted(), [0, 0, 0]);
   });
 
+test.serial('clearing: a deleted register goes, though a round takes longer than the period', async (t) => {
+  const all = await cluster(t, quick);
+  const [things] = openAll(all);
+  await things.change('p', 'r', () => ({ size: 1 }));
+  await things.change('p', 'r', () => undefined);
+  all.net.hold = () => steadyTimers.sleep(quick.collectEveryMs);
+  await steadyTimers.sleep(100 * quick.collectAgeMs);
+  t.deepEqual(
+    all.hosts.map((host) => keysOf(host, 'e')),
+    [0, 0, 0],
+  );
+});
+
 test('clearing: a deletion waits for the owner that is away, and goes when it is back', async (t) => {
   const all = await cluster(t, quick);
   const things = openAll(all);

@@ -95,6 +95,8 @@ export const collector = (world: CollectorWorld, settings: CollectSettings = {})
   const stopping = new AbortController();
   const doubted = new Set<Partition>();
   const risen = new Set<Partition>();
+  /** Rounds end each other's epochs, so an owner that has stepped in rests for one round of each owner. Then some round finishes. */
+  const restsToMs = new Map<Partition, number>();
   const deleted = registerAges(world, 'deleted', { ageMs, everyMs });
   const promises = registerAges(world, 'promise', { ageMs, everyMs });
   let loop: Reconciler | undefined;
@@ -208,7 +210,8 @@ export const collector = (world: CollectorWorld, settings: CollectSettings = {})
   const isDue = (partition: Partition): boolean => {
     if (!ring.isCurrent(partition)) return false;
     // A leader that is new or has lost its disk does not know the age of registers, so the others step in a period later.
-    if (world.leaders.of({ partition }) !== self) return deleted.oldRound(partition, everyMs) !== undefined;
+    if (world.leaders.of({ partition }) !== self)
+      return nowMs() >= (restsToMs.get(partition) ?? 0) && deleted.oldRound(partition, everyMs) !== undefined;
     return (
       deleted.oldRound(partition) !== undefined ||
       oldestTombstone(keyValue, partition, world.clock.wallMs() - ageMs) !== undefined
@@ -244,7 +247,10 @@ export const collector = (world: CollectorWorld, settings: CollectSettings = {})
         if (!areAllThere(partition)) continue;
         // Not while copies are on their way here: those that are older than what is then promised for all cost a round each.
         await attempt('drop promises', partition, () => dropOldPromises(partition));
-        if (isDue(partition)) await attempt('collect tombstones', partition, () => round(partition));
+        if (!isDue(partition)) continue;
+        const [startMs, owners] = [nowMs(), ring.owners(partition).length];
+        await attempt('collect tombstones', partition, () => round(partition));
+        restsToMs.set(partition, nowMs() + owners * (nowMs() - startMs));
       }
     }
   };
