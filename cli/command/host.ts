@@ -22,10 +22,12 @@ const removeHost = async (
   command: Command,
 ): Promise<void> => {
   const { operator } = settingsOf(command);
-  const [warning, before] = await Promise.all([
+  const [warning, before, list] = await Promise.all([
     force || abandonServers ? serverWarning(operator, host, 'These servers are lost with it:') : '',
     // A forced removal that was interrupted names a host that is no longer listed.
     operator.call('GET /hosts/:host', { host }).catch(() => undefined),
+    // Its costs leave out the writes at stake, which only a forced removal gives up.
+    force ? undefined : operator.call('GET /hosts').catch(() => undefined),
   ]);
   process.stderr.write(warning);
   if (force) sayRemovalCosts(before?.host);
@@ -38,7 +40,7 @@ const removeHost = async (
   process.stderr.write(
     `${host} is removed. "shoal health" is green once the other hosts have copied its data.\n`,
   );
-  if (!force) sayRemovalCosts(before?.host);
+  sayRemovalCosts(list?.hosts.find(({ hostId }) => hostId === before?.host.hostId));
 };
 
 const renameHost = async (host: string, name: string, _: unknown, command: Command): Promise<void> => {

@@ -90,6 +90,22 @@ test('host drain: --wait says why the data has stopped moving', async (t) => {
   t.is(await whyNotDrained(operator as never, 'a'), 'rebalancing to layout 2. It waits for b');
 });
 
+test('host remove: only force warns of last writes, because the cluster refuses to lose them otherwise', async (t) => {
+  const [hazard, cost] = ['Only a and b may have the last writes', 'Removing a leaves 2 replicas'];
+  const answer = {
+    host: { hostId: 'id', removalCosts: [hazard, cost] },
+    hosts: [{ hostId: 'id', removalCosts: [cost] }],
+    servers: [],
+  };
+  const told = async (command) => {
+    const { status, err } = await shoal(t, command, answer);
+    t.is(status, 0, err);
+    return [hazard, cost].filter((text) => err.includes(text));
+  };
+  t.deepEqual(await told('host remove a'), [cost]);
+  t.deepEqual(await told('host remove a --force --yes'), [hazard, cost]);
+});
+
 test('host remove: a host that does not exist gets no warning about its servers', async (t) => {
   const operator = { call: () => Promise.reject(new ShoalError('NOT_FOUND', 'no such host')) };
   t.is(await serverWarning(operator as never, 'a', ''), '');
