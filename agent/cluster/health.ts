@@ -127,14 +127,14 @@ const replicaFindings = ({ members, layout }: View): Finding[] => {
     .list()
     .filter(({ state, card }) => state !== 'draining' && card?.capacityBytes !== 0);
   const allowed = Math.min(layout.replicasWanted, storing.length);
-  if (layout.replicas >= allowed) return [];
-  return [
-    finding(
-      'REPLICAS_LOW',
-      `Data has ${plural(layout.replicas, 'replica')}, but the hosts allow ${allowed}. See "shoal layout plan"`,
-      theLayout,
-    ),
+  const low = (text: string): Finding[] => [
+    finding('REPLICAS_LOW', `${text}. See "shoal layout plan"`, theLayout),
   ];
+  if (layout.replicas < allowed)
+    return low(`Data has ${plural(layout.replicas, 'replica')}, but the hosts allow ${allowed}`);
+  return layout.members.some(({ hostId, partitions }) => partitions > 0 && !members.get(hostId))
+    ? low('Some data lacks a replica, because the layout still has a removed host')
+    : [];
 };
 
 const rebalancingFinding = ({ members, layout, states, settlesForMs, without, nameOf }: View): Finding => {

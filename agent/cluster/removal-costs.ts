@@ -29,7 +29,7 @@ const toleranceText = (failures: number): string =>
 
 /** Other hosts that are draining are taken to be removed too. Empty if the rest can hold the data as well as now. */
 export const removalCosts = ({ members, layout, codes }: CostFacts, hostId: HostId): string[] => {
-  const before = layout.members.filter(({ capacityBytes }) => capacityBytes > 0);
+  const before = layout.members.filter((owner) => owner.capacityBytes > 0 && members.get(owner.hostId));
   if (!before.some((member) => member.hostId === hostId)) return [];
   const going = before.filter(
     (member) => member.hostId === hostId || members.get(member.hostId)?.state === 'draining',

@@ -300,6 +300,16 @@ test('health: it is not green while there are fewer replicas than the hosts allo
   t.is((await health(all(), { replicas: 2, replicasWanted: 2 })).status, 'green', 'the operator chose two');
 });
 
+test('health: it is not green between the removal of a host and the next layout', async (t) => {
+  const members = [...calm.members, { ...calm.members[0], hostId: hostId(4) }];
+  t.like(await health(all(), { members }), {
+    status: 'yellow',
+    findings: [
+      'Some data lacks a replica, because the layout still has a removed host. See "shoal layout plan"',
+    ],
+  });
+});
+
 test("health: what another host's own checks find is shown with its name", async (t) => {
   t.like(await health({ ...all(), [c]: { ...well, findings: ['dnsmasq is missing'] } }), {
     status: 'yellow',

@@ -99,8 +99,11 @@ test('maintenance: an empty host is not safe to reboot once another has died', a
   t.regex((await movesOf(parts, 'a')).hazard, /HOST_DEAD b/);
 });
 
-const costsOf = (zones, { draining = '', codes = [] } = {}) => {
-  const members = { get: (name) => ({ name, state: draining.includes(name) ? 'draining' : 'alive' }) };
+const costsOf = (zones, { draining = '', removed = '', codes = [] } = {}) => {
+  const members = {
+    get: (name) =>
+      removed.includes(name) ? undefined : { name, state: draining.includes(name) ? 'draining' : 'alive' },
+  };
   return removalCosts({ members, codes, layout: { replicas: 3, members: owners(zones), progress: [] } }, 'a');
 };
 
@@ -121,6 +124,11 @@ test('removal costs: fewer replicas, fewer zones and too few hosts for a code ar
     [6, 5, 3, 2].map((hosts) => failuresTolerated(ec(4, 2), hosts)),
     [2, 1, 1, 0],
   );
+});
+
+test('costs: a removed host that is still in the layout holds no replica', (t) => {
+  t.regex(String(costsOf('wxyz', { removed: 'b' })), /^Removing a leaves 2 replicas instead of 3/);
+  t.deepEqual(costsOf('xy', { removed: 'b' }), ['Removing a would leave no host to hold the data']);
 });
 
 test('costs: a host that is leaving still holds the data, unless it has been removed', (t) => {
