@@ -30,6 +30,8 @@ const builders = {
     );
     await replaceIn(`${root}/etc/cloud`, '  drive=\n', '  drive=/config-drive\n');
     await replaceIn(`${root}/etc/cloud`, 'mount -o ro', 'mount --bind');
+    // getty flushes its terminal. On a pty that discards the lines that LXC has not been given yet.
+    await replaceIn(`${root}/etc/inittab`, '/sbin/getty -L -n -l /bin/sh 115200 console vt100', '-/bin/sh');
     await rm(`${root}/lib/modules`, { recursive: true });
     const script = `cd "$0" && chown -R 0:0 . && chown -R 1000:1000 home/cloud && chmod 4755 usr/sbin/as-root &&
       chmod 700 root root/.ssh home/cloud home/cloud/.ssh && mknod dev/null c 1 3 && tar -czf "$1" .`;
